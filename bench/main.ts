@@ -42,9 +42,11 @@ import { idleTenants, memory } from "./programs/memory.ts";
 import { newSeries } from "./programs/new-series.ts";
 import { noRules } from "./programs/no-rules.ts";
 import { ordinaryLoad } from "./programs/ordinary-load.ts";
+import { outage } from "./programs/outage.ts";
 import { paced } from "./programs/paced.ts";
 import type { BenchProgram } from "./programs/program.ts";
 import { otlpIngest, remoteWrite2 } from "./programs/protocols.ts";
+import { pushBodies } from "./programs/push-bodies.ts";
 import { queries } from "./programs/queries.ts";
 import { query24h } from "./programs/query-24h.ts";
 import { recovery } from "./programs/recovery.ts";
@@ -79,6 +81,8 @@ const PROGRAMS = [
   memory,
   idleTenants,
   smallDay,
+  pushBodies,
+  outage,
   ...soaks,
   restart,
   query24h,

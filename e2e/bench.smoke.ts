@@ -33,6 +33,8 @@ const ROWS: Readonly<Record<string, readonly string[]>> = {
   "small-day": ["small-day-memory"],
   "soak-512": ["soak-512-memory", "soak-512-push"],
   "soak-2048": ["soak-2048-memory"],
+  "push-bodies": ["push-bodies-memory", "push-bodies-other"],
+  outage: ["outage-lost"],
   restart: ["restart"],
   "query-24h": ["query-24h-cpu", "query-24h-p50"],
   "write-latency-under-query": ["push-p99", "push-p99-under-query"],

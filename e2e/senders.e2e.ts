@@ -71,6 +71,29 @@ test("a Prometheus set up as in the README loses nothing to a rate limit", {
   assert.match(body, /tenant-max-ingestion-rate.*retry_on_http_429: true/s);
 });
 
+test("series at the default label bounds survive a crash and a block cut", async () => {
+  await using folder = await temporaryFolder("label-bounds");
+  const names = Array.from({ length: 510 }, (_, n) => `l${n}`);
+  const labels = {
+    __name__: "wide",
+    ["n".repeat(4096)]: "v".repeat(65_536),
+    ...Object.fromEntries(names.map((name) => [name, name.padEnd(4000, "x")])),
+  };
+  const timeMs = Date.now();
+  await using first = await Muninn.start({ dataDirectory: folder.path });
+  await first.deliver("t", [{ labels, samples: [{ timestampMs: timeMs, value: 1 }] }]);
+  await first.stop("SIGKILL");
+  await using second = await Muninn.start({ dataDirectory: folder.path });
+  const stored = async (): Promise<unknown> => {
+    const answer = await new Api(`${second.url}/prometheus`, "t").instant("wide", timeMs);
+    assert.equal(answer.resultType, "vector");
+    return answer.result.map(({ metric }) => metric);
+  };
+  assert.deepEqual(await stored(), [labels]);
+  await second.flush();
+  assert.deepEqual(await stored(), [labels]);
+});
+
 /** A request whose body the caller sends. */
 function post(url: string, sizeBytes: number) {
   const headers = {

@@ -37,6 +37,9 @@ export interface Machine {
   /** The App adds these three for its modules. */
   readonly turns?: Turns;
   readonly bodyBudget?: MemoryBudget;
+  readonly decodedBudget?: MemoryBudget;
+  /** Told the memory that a large push has left behind. Resolves when that may be used again. */
+  readonly reclaim?: (bytes: number) => Promise<void>;
   readonly memory?: ProcessMemory;
   /** Told of short-lived buffers, so that they are collected in time. */
   readonly noteGarbage?: (bytes: number) => void;

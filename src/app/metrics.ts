@@ -67,7 +67,7 @@ export function budgetMetrics(
     });
   gauge(
     "muninn_request_memory_bytes",
-    "Memory that requests hold of the budget, for `queries`, for the results of their `splits`, for the reads of `peers` and for request `bodies`.",
+    "Memory that requests hold of the budget, for `queries`, for the results of their `splits`, for the reads of `peers`, for request `bodies` and for pushes as `decoded`.",
     ({ usedBytes }) => usedBytes,
   );
   gauge(

@@ -18,6 +18,9 @@ import { poolOf } from "../rpc/http/rpc-pool.ts";
 import type { Context } from "./module.ts";
 import type { Parts } from "./parts.ts";
 
+/** Of the process's memory, unless the size is set. */
+const DELTA_STATE_SHARE = 1 / 16;
+
 interface Otlp {
   readonly handler: OtlpHandler;
   start(): void;
@@ -25,12 +28,12 @@ interface Otlp {
 }
 
 export function wireOtlp(
-  { config, machine, registry }: Context,
+  { config, explicit, machine, registry }: Context,
   { limits, cluster, rings, rpc }: Pick<Parts, "limits" | "cluster" | "rings" | "rpc">,
   distributor: Distributor,
   options: DistributorOptions,
 ): Otlp {
-  const { clock, noteGarbage } = machine;
+  const { clock, memory, noteGarbage } = machine;
   const common = { distributor, pause: () => pause(clock) };
   const reads = {
     ring: rings.ingester,
@@ -41,12 +44,17 @@ export function wireOtlp(
   };
   const lastSamples: ConverterDependencies["lastSamples"] = (tenant, batch) =>
     newestSamples(tenant, batch, reads);
-  const converter = new DeltaConverter(config.distributor.otlpDeltaStateSizeBytes, {
+  const fittingBytes = explicit.has("distributor.otlp_delta_state_size")
+    ? Infinity
+    : Math.floor((memory?.limitBytes ?? Infinity) * DELTA_STATE_SHARE);
+  const stateBytesMax = Math.min(config.distributor.otlpDeltaStateSizeBytes, fittingBytes);
+  const converter = new DeltaConverter(stateBytesMax, {
     ...common,
     clock,
     registry,
     lastSamples,
   });
+  memory?.watch("caches", () => converter.stateBytes);
   // The owner waits for its turn, reads and writes.
   const calls = otlpCalls(WAIT_MAX_MS + 2 * options.remoteTimeoutMs);
   const pool = poolOf(calls, "member", rpc.clientOptions, { clock });

@@ -19,7 +19,7 @@ export function requestResources(
   { server }: Config,
   { clock, memoryBytes = Infinity }: Machine,
   registry: Registry,
-): Required<Pick<Machine, "turns" | "bodyBudget" | "memory">> {
+): Required<Pick<Machine, "turns" | "bodyBudget" | "decodedBudget" | "memory">> {
   const memory = processMemory(memoryBytes, registry);
   const partOf = (part: number) => (): number =>
     Math.floor((server.requestMemoryBudgetBytes || memory.requestBytes) * part);
@@ -29,8 +29,14 @@ export function requestResources(
     queries: new MemoryBudget({ limitBytes: partOf(QUERIES_PART), aloneBytesMax, clock }),
     peers: new MemoryBudget({ limitBytes: partOf(PEERS_PART), aloneBytesMax }),
     bodies: new MemoryBudget({ limitBytes: partOf(BODIES_PART), admitsOversized: true }),
+    decoded: new MemoryBudget({ limitBytes: partOf(BODIES_PART), admitsOversized: true }),
   };
   for (const budget of Object.values(budgets)) memory.watchRequests(budget);
   budgetMetrics(registry, budgets);
-  return { turns: new Turns(clock, budgets), bodyBudget: budgets.bodies, memory };
+  return {
+    turns: new Turns(clock, budgets),
+    bodyBudget: budgets.bodies,
+    decodedBudget: budgets.decoded,
+    memory,
+  };
 }

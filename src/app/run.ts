@@ -17,7 +17,7 @@ import { openCloudBucket } from "../objstore/cloud/open.ts";
 import type { Environment } from "../objstore/http-options.ts";
 import { S3Bucket } from "../objstore/s3/s3-bucket.ts";
 import { BUILD } from "../sys/build.ts";
-import { youngGarbageCollector } from "../sys/collect-garbage.ts";
+import { oldGarbageCollector, youngGarbageCollector } from "../sys/collect-garbage.ts";
 import { saveCompiledModules } from "../sys/compile-cache.ts";
 import { lockDataDirectory } from "../sys/data-dir-lock.ts";
 import { diskSpace } from "../sys/disk-space.ts";
@@ -97,6 +97,7 @@ export async function runApp({
         httpClient: new UndiciClient(),
         environment: env,
         noteGarbage: youngGarbageCollector(),
+        reclaim: oldGarbageCollector(),
         diskSpace,
         volumeId,
         bootId: await bootId(),

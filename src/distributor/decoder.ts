@@ -39,6 +39,8 @@ interface Request {
   readonly tenant: string;
   readonly body: Uint8Array;
   readonly format: IntakeFormat;
+  /** Reserved for it. */
+  readonly memoryBytes: number;
 }
 
 export class Decoder {
@@ -50,7 +52,7 @@ export class Decoder {
   /** Since the last `trim`. */
   #largestRequestBytes = 0;
 
-  constructor(options: DistributorOptions, deps: DecoderDependencies) {
+  constructor(options: DistributorOptions, deps: DecoderDependencies, quickBytesMax: number) {
     this.#options = options;
     this.#deps = deps;
     this.kernel = new IntakeKernel({
@@ -58,23 +60,32 @@ export class Decoder {
       hashSeedLow: deps.random.uint32(),
       hashSeedHigh: deps.random.uint32(),
     });
-    this.#largeBodies = new LargeBodies(options, deps.turns ?? new Turns(deps.clock));
+    this.#largeBodies = new LargeBodies(
+      options,
+      deps.turns ?? new Turns(deps.clock),
+      quickBytesMax,
+    );
     this.#relabelling = new Relabelling();
   }
 
-  /** Calls `next` if the body can be read. A large body holds one of a few slots until `next` has ended. */
+  expectedBytes(body: Uint8Array, format: IntakeFormat): number {
+    return this.#largeBodies.expectedBytes(body, format);
+  }
+
+  /** Calls `next` if the body can be read. A large body holds one of a few slots until `next` has ended, or rejects with AllowanceExceeded. */
   decode(
     request: Request,
     state: TenantState,
     next: (push: DecodedPush) => Promise<PushOutcome>,
   ): PushOutcome | Promise<PushOutcome> {
-    const { tenant, body, format } = request;
+    const { tenant, body, format, memoryBytes } = request;
     const limits = this.#deps.limits.forTenant(tenant);
     this.#forgetSeriesOnNewRules(tenant, state, limits);
     const decodedBytesMax = this.#options.maxRecvMsgSizeBytes;
+    const quickBytesMax = Math.min(decodedBytesMax, this.#largeBodies.quickBytesMax);
     const forKernel = intakeLimits(limits, {
       nowMs: this.#deps.clock.nowMs(),
-      decodedBytesMax,
+      decodedBytesMax: quickBytesMax,
       hasHaTracker: this.#deps.ha !== undefined,
       relabel: this.#relabelling.of(tenant, limits),
       format,
@@ -89,14 +100,18 @@ export class Decoder {
     let rows = isLarge ? undefined : this.kernel.decodeIfQuick(tenant, body, forKernel);
     // The kernel has restarted with an empty memory: what does not fit now never will.
     if (rows?.kind === "out-of-memory") rows = this.kernel.decodeIfQuick(tenant, body, forKernel);
-    if (rows === undefined) {
-      const large = { tenant, body, seed: this.#deps.random.uint32() };
-      return this.#largeBodies.decode(large, forKernel, async (own, share) => {
-        if (own.kind !== "rows") return unreadable(own, format, decodedBytesMax);
-        // Its kernel is not used again, so the rows need no copy. They have all their labels.
-        const labelsOf = (wanted: Uint32Array): ByteColumn => selectBytes(labelsIn(own), wanted);
-        return await decoded(own, { ...own, tenant, labelsOf }, share);
-      });
+    if (rows === undefined || rows.kind === "labels-too-large") {
+      const large = { tenant, body, memoryBytes, seed: this.#deps.random.uint32() };
+      return this.#largeBodies.decode(
+        large,
+        { ...forKernel, decodedBytesMax },
+        async (own, share) => {
+          if (own.kind !== "rows") return unreadable(own, format, decodedBytesMax);
+          // Its kernel is not used again, so the rows need no copy. They have all their labels.
+          const labelsOf = (wanted: Uint32Array): ByteColumn => selectBytes(labelsIn(own), wanted);
+          return await decoded(own, { ...own, tenant, labelsOf }, share);
+        },
+      );
     }
     if (rows.kind === "out-of-memory") {
       const text = "the distributor's Wasm kernel ran out of memory and was restarted";

@@ -2,7 +2,6 @@
 import { every, type Timer } from "../base/clock.ts";
 import { OpError } from "../base/errors.ts";
 import { EwmaRate } from "../base/ewma-rate.ts";
-import type { ProcessMemory } from "../base/process-memory.ts";
 import { answerFor } from "../http/errors.ts";
 import type { IntakeFormat } from "../kernel/host/intake-layout.ts";
 import { mayGetRoom, type RejectedSamples, type SeriesBatch } from "../rpc/ingester.ts";
@@ -19,7 +18,8 @@ import { HaDedup, type Replica } from "./ha-dedup.ts";
 import { gapRows } from "./ha-tracker/gap-rows.ts";
 import type { RowGroup } from "./ha-tracker/judge-rows.ts";
 import { type ValidTimes, validTimes } from "./intake-limits.ts";
-import { instanceLimitText, standbyText, withId } from "./messages.ts";
+import { decodedBytesOf } from "./large-bodies.ts";
+import { inflightMemoryText, instanceLimitText, standbyText, withId } from "./messages.ts";
 import {
   type DistributorMetrics,
   type DistributorState,
@@ -27,6 +27,7 @@ import {
 } from "./metrics.ts";
 import type { DistributorOptions, InstanceLimits } from "./options.ts";
 import { NO_EXTRAS, storeExtras } from "./push-extras.ts";
+import { PushMemory, type PushMemoryDependencies } from "./push-memory.ts";
 import { invalid, type PushOutcome, type Refuse, STORED } from "./push-outcome.ts";
 import {
   countsOf,
@@ -40,14 +41,16 @@ import { RateLimits, type RateLimitsDependencies } from "./rate-limits.ts";
 import { retryAfterSeconds } from "./retry-after.ts";
 import { type TenantState, Tenants } from "./tenants.ts";
 
-export interface DistributorDependencies extends DecoderDependencies, RateLimitsDependencies {
+export interface DistributorDependencies
+  extends DecoderDependencies,
+    RateLimitsDependencies,
+    PushMemoryDependencies {
   readonly registry: Parameters<typeof newDistributorMetrics>[0];
   /** Read on every push. */
   readonly instanceLimits: () => InstanceLimits;
   /** As this process has them configured. */
   readonly ingesterLimits?: () => InstanceLimits;
   readonly appender: Appender;
-  readonly memory?: ProcessMemory;
   /** Absent: exemplars and metadata are counted as discarded. */
   readonly extras?: ExtrasStore;
 }
@@ -63,6 +66,8 @@ export interface PushContext {
   readonly connection?: object;
   /** Samples that Muninn has added, which the tenant's rate limit does not count. */
   readonly freeSamples?: number;
+  /** What the caller has reserved. The push then rejects with AllowanceExceeded if it needs more. */
+  readonly memoryBytes?: number;
 }
 
 export interface Rows {
@@ -80,6 +85,7 @@ const TICK_MS = 1_000;
 const TICKS_PER_CLEANUP = 60;
 
 export class Distributor {
+  readonly memory: PushMemory;
   readonly #options: DistributorOptions;
   readonly #deps: DistributorDependencies;
   readonly #metrics: DistributorMetrics;
@@ -88,7 +94,7 @@ export class Distributor {
   readonly #haDedup: HaDedup;
   readonly #rateLimits: RateLimits;
   readonly #tenants = new Tenants();
-  readonly #inflight = new Inflight();
+  readonly #inflight: Inflight;
   readonly #ingestionRate = new EwmaRate();
   #ticker: Timer | undefined;
   #ticks = 0;
@@ -96,7 +102,9 @@ export class Distributor {
   constructor(options: DistributorOptions, deps: DistributorDependencies) {
     this.#options = options;
     this.#deps = deps;
-    this.#decoder = new Decoder(options, deps);
+    this.memory = new PushMemory(deps);
+    this.#inflight = new Inflight(deps.memory?.limitBytes);
+    this.#decoder = new Decoder(options, deps, this.memory.quickBytesMax);
     this.#gathering = new Gathering(deps.clock);
     this.#haDedup = new HaDedup(deps.ha, this.#decoder.kernel, deps.clock);
     this.#rateLimits = new RateLimits(deps, this.#refuse, TICK_MS);
@@ -107,19 +115,19 @@ export class Distributor {
 
   /** Runs before the body is read. Returns a refusal, or an admission that the caller releases after the response. */
   admit(tenant: string, sizeBytes: number, retryAttempt?: string): Admission | PushOutcome {
-    const overload = this.#overload(retryAttempt) ?? this.#noRoomFor(tenant, retryAttempt);
+    const overload = this.#overload(tenant, retryAttempt) ?? this.#noRoomFor(tenant, retryAttempt);
     if (overload !== undefined) return overload;
     const limits = this.#deps.limits.forTenant(tenant);
     const refusal =
       limits.requestRate > 0
         ? this.#rateLimits.checkRequest(tenant, this.#stateOf(tenant), limits, retryAttempt)
         : undefined;
-    return refusal ?? this.#inflight.enter(sizeBytes);
+    return refusal ?? this.#inflight.enter(tenant, sizeBytes);
   }
 
   /** The same for a request that another distributor has admitted for its tenant. */
-  admitForwarded(sizeBytes: number): Admission | PushOutcome {
-    return this.#overload(undefined) ?? this.#inflight.enter(sizeBytes);
+  admitForwarded(tenant: string, sizeBytes: number): Admission | PushOutcome {
+    return this.#overload(tenant, undefined) ?? this.#inflight.enter(tenant, sizeBytes);
   }
 
   #noRoomFor(tenant: string, retryAttempt: string | undefined): PushOutcome | undefined {
@@ -133,19 +141,27 @@ export class Distributor {
     return this.#refuse("instance-limit", 503, withId(message, code), retryAttempt);
   }
 
-  #overload(retryAttempt: string | undefined): PushOutcome | undefined {
+  #overload(tenant: string, retryAttempt: string | undefined): PushOutcome | undefined {
     const limits = this.#deps.instanceLimits();
-    const limit = this.#inflight.exceeded(limits, this.#ingestionRate.perSecond);
+    const limit = this.#inflight.exceeded(tenant, limits, this.#ingestionRate.perSecond);
     if (limit === undefined) return undefined;
     this.#metrics.instanceRejectedRequests.inc({ reason: `distributor_${limit.name}` });
-    const message = instanceLimitText(limit.name, limit.limit);
+    const message =
+      limit.name === "memory"
+        ? inflightMemoryText(limit.limit)
+        : instanceLimitText(limit.name, limit.limit);
     return this.#refuse("instance-limit", 500, message, retryAttempt);
   }
 
-  /** The valid series of an uncompressed body, after relabelling. Nothing is stored or counted. */
+  /** The valid series of an uncompressed body, after relabelling. Nothing is stored or counted. The caller has reserved the memory. */
   async rowsOf(tenant: string, body: Uint8Array): Promise<Rows> {
     let rows: Rows | undefined;
-    const request = { tenant, body, format: "1.0-uncompressed" } as const;
+    const request = {
+      tenant,
+      body,
+      format: "1.0-uncompressed",
+      memoryBytes: this.memory.bytesMax,
+    } as const;
     const { message } = await this.#decoder.decode(request, this.#stateOf(tenant), async (push) => {
       rows = { batch: push.batch, replicas: this.#haDedup.replicasOf(push) };
       return STORED;
@@ -166,21 +182,41 @@ export class Distributor {
       const hasRoom = hasRoomForGroups(instanceLimits()) && hasRoomForGroups(ingesterLimits());
       const gathered = hasRoom && connection && this.#gathering.enter(connection, body.length);
       if (gathered) await gathered;
-      return await this.#decoder.decode({ tenant, body, format }, state, async (push) => {
-        this.#count(push, state);
-        const store = (kept: KeptRows): Promise<PushOutcome> =>
-          this.#store({ ...push, ...kept }, state, context);
-        const kept = this.#haDedup.keptRows(state, push);
-        const outcome = await ("then" in kept
-          ? kept.then(store, (error: unknown) => this.#failed(error))
-          : store(kept));
-        const hasMetadata = (push.report.extras?.metadata.length ?? 0) > 0;
-        if (hasMetadata && outcome.status > 400) this.#decoder.kernel.resendPending(tenant);
-        return outcome;
-      });
+      const decode = (memoryBytes: number): PushOutcome | Promise<PushOutcome> =>
+        this.#decoder.decode({ tenant, body, format, memoryBytes }, state, (push) =>
+          this.#decoded(push, state, context),
+        );
+      if (context.memoryBytes !== undefined) return await decode(context.memoryBytes);
+      const decodedBytes = decodedBytesOf(body, format);
+      const isAllowed = decodedBytes <= this.#options.maxRecvMsgSizeBytes;
+      if (isAllowed && decodedBytes > this.memory.bodyBytesMax) throw this.memory.tooLarge();
+      const expectedBytes = this.#decoder.expectedBytes(body, format);
+      return await this.memory.run(tenant, expectedBytes, async ({ bytes }) => await decode(bytes));
+    } catch (error) {
+      if (!(error instanceof OpError)) throw error;
+      if (error.code === "push-too-large") return invalid(error.message, 413);
+      if (error.code !== "push-instance-limit") throw error;
+      return this.#refuse("instance-limit", 500, error.message, retryAttempt);
     } finally {
       if (context.admission === undefined) admission.release();
     }
+  }
+
+  async #decoded(
+    push: DecodedPush,
+    state: TenantState,
+    context: PushContext,
+  ): Promise<PushOutcome> {
+    this.#count(push, state);
+    const store = (kept: KeptRows): Promise<PushOutcome> =>
+      this.#store({ ...push, ...kept }, state, context);
+    const kept = this.#haDedup.keptRows(state, push);
+    const outcome = await ("then" in kept
+      ? kept.then(store, (error: unknown) => this.#failed(error))
+      : store(kept));
+    const hasMetadata = (push.report.extras?.metadata.length ?? 0) > 0;
+    if (hasMetadata && outcome.status > 400) this.#decoder.kernel.resendPending(push.tenant);
+    return outcome;
   }
 
   async #store(

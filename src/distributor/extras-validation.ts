@@ -7,7 +7,7 @@ import type { DiscardedExtras, ExtrasRefusal, PushedExemplar } from "./extras-st
 import { seriesText, withId } from "./messages.ts";
 
 /** OpenMetrics' limit on the names and values of an exemplar's labels, in code points. */
-const EXEMPLAR_LABELS_LENGTH_MAX = 128;
+export const EXEMPLAR_LABELS_LENGTH_MAX = 128;
 /** Applies when `max_metadata_length` is 0 or larger: an entry has to fit in a WAL record. */
 const METADATA_LENGTH_MAX = 1024 * 1024;
 

@@ -9,13 +9,26 @@ import { type IntakeAnswer, IntakeKernel, type IntakeLimits } from "../kernel/ho
 import type { IntakeFormat } from "../kernel/host/intake-layout.ts";
 import { wholeBytesMax } from "../write/pieces.ts";
 import type { DistributorOptions } from "./options.ts";
+import { AllowanceExceeded } from "./push-memory.ts";
 
-/** Each takes several times its decoded size. Those that wait are bounded by the limits on in-flight pushes. */
+/** Those that wait are bounded by the limits on in-flight pushes. */
 const CONCURRENT_MAX = 2;
+/** What splitting a push into pieces takes. */
+const SAMPLE_BYTES = 13;
+/** For a kernel's own tables. */
+const KERNEL_BYTES = 3 * 2 ** 20;
 const NEVER = new AbortController().signal;
 
+interface LargeBody {
+  readonly tenant: string;
+  readonly body: Uint8Array;
+  readonly seed: number;
+  readonly memoryBytes: number;
+}
+
 export class LargeBodies {
-  readonly #bytesMax: number;
+  /** A body is large beyond this, decompressed or with its symbols resolved. */
+  readonly quickBytesMax: number;
   readonly #turns: Turns;
   readonly #gate = new QueryGate({
     concurrentMax: CONCURRENT_MAX,
@@ -24,34 +37,45 @@ export class LargeBodies {
     waitingMax: Infinity,
   });
 
-  constructor(options: DistributorOptions, turns: Turns) {
-    this.#bytesMax = wholeBytesMax(options);
+  constructor(options: DistributorOptions, turns: Turns, quickBytesMax: number) {
+    this.quickBytesMax = Math.min(wholeBytesMax(options), quickBytesMax);
     this.#turns = turns;
   }
 
   includes(body: Uint8Array, format: IntakeFormat): boolean {
-    if (body.length > this.#bytesMax) return true;
-    return format !== "1.0-uncompressed" && declaredBytes(body) > this.#bytesMax;
+    return Math.max(body.length, decodedBytesOf(body, format)) > this.quickBytesMax;
   }
 
+  /** The memory that an ordinary body of this size takes. */
+  expectedBytes(body: Uint8Array, format: IntakeFormat): number {
+    const decodedBytes = decodedBytesOf(body, format);
+    // Of a quick one only the rows stay.
+    if (!this.includes(body, format)) return Math.ceil(decodedBytes / 2);
+    return KERNEL_BYTES + body.length + (format === "2.0" ? 8 : 4) * decodedBytes;
+  }
+
+  /** Throws AllowanceExceeded before `use`. */
   async decode<Result>(
-    {
-      tenant,
-      body,
-      seed,
-    }: { readonly tenant: string; readonly body: Uint8Array; readonly seed: number },
+    { tenant, body, seed, memoryBytes }: LargeBody,
     limits: IntakeLimits,
     use: (answer: IntakeAnswer, share: Share) => Promise<Result>,
   ): Promise<Result> {
+    if (memoryBytes < KERNEL_BYTES) throw new AllowanceExceeded();
     const leave = await this.#gate.enter(tenant, NEVER);
     try {
       const kernel = new IntakeKernel({
         knownSeriesMax: 0,
+        bytesMax: Math.min(memoryBytes, 2 ** 32),
         hashSeedLow: seed,
         hashSeedHigh: ~seed,
       });
       const share = this.#turns.shareOf(tenant, undefined);
-      return await use(await share.run(kernel.decodeInSteps(tenant, body, limits)), share);
+      const answer = await share.run(kernel.decodeInSteps(tenant, body, limits));
+      const samples = answer.kind === "rows" ? answer.values.length : 0;
+      if (answer.kind === "out-of-memory" || SAMPLE_BYTES * samples > kernel.freeBytes) {
+        throw new AllowanceExceeded();
+      }
+      return await use(answer, share);
     } finally {
       leave();
     }
@@ -59,7 +83,8 @@ export class LargeBodies {
 }
 
 /** A snappy block begins with its decoded length, as a varint. */
-export function declaredBytes(body: Uint8Array): number {
+export function decodedBytesOf(body: Uint8Array, format: IntakeFormat): number {
+  if (format === "1.0-uncompressed") return body.length;
   let length = 0;
   for (let i = 0; i < 5; i++) {
     const byte = body[i] ?? 0;

@@ -274,7 +274,7 @@ export function standbyText({ cluster, replica }: HaPair): string {
 
 export function haClustersText(clustersMax: number): string {
   return withLimit(
-    `samples were rejected because the tenant has reached its limit of ${clustersMax} HA clusters (or of replicas in them)`,
+    `samples were rejected because the tenant has reached its limit of ${clustersMax} HA clusters (or of replicas in them), or the process has no memory for more`,
     "tenant-too-many-ha-clusters",
     "distributor.ha-tracker.max-clusters",
   );
@@ -298,6 +298,13 @@ export function instanceLimitText(name: InstanceLimitName, limit: number): strin
     `the request was rejected because ${INSTANCE_LIMIT_TEXTS[name]} (limit ${limit})`,
     `distributor-${dashed}`,
     `distributor.instance-limits.${dashed}`,
+  );
+}
+
+export function inflightMemoryText(limitBytes: number): string {
+  return withId(
+    `the request was rejected because the pushes in flight hold the ${limitBytes} bytes of memory that this process has for them: retry, or give the process more memory`,
+    "push-memory",
   );
 }
 

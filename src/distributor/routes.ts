@@ -7,12 +7,10 @@
 import type { FastifyInstance, FastifyReply, FastifyRequest } from "fastify";
 import { must } from "../base/assert.ts";
 import { OpError } from "../base/errors.ts";
-import { reserveDecoded } from "../http/body.ts";
 import { requestParameters } from "../http/parameters.ts";
 import { THANOS_TENANT_HEADER } from "../http/tenancy.ts";
 import type { Admission } from "./admission.ts";
 import type { Distributor } from "./distributor.ts";
-import { declaredBytes } from "./large-bodies.ts";
 import type { PushCounts, PushOutcome } from "./push-outcome.ts";
 
 declare module "fastify" {
@@ -38,18 +36,23 @@ export function registerDistributorRoutes(
   distributor: Distributor,
   { maxRecvMsgSizeBytes }: { readonly maxRecvMsgSizeBytes: number },
 ): void {
-  const admit = admissionHook(app, distributor, maxRecvMsgSizeBytes, whyUnsupported);
+  const { bodyLimit, bodyLimitFlag } = bodyLimitOf(
+    distributor,
+    maxRecvMsgSizeBytes,
+    "-distributor.max-recv-msg-size",
+  );
+  const admit = admissionHook(app, distributor, bodyLimit, whyUnsupported);
   for (const url of [...PATHS, ...PEER_PATHS]) {
     const checks = PEER_PATHS.includes(url) ? [refusePeerOptions] : [];
     app.route({
       method: "POST",
       url,
-      bodyLimit: maxRecvMsgSizeBytes,
+      bodyLimit,
       compress: false,
       config: {
         access: "write",
         isPush: true,
-        bodyLimitFlag: "-distributor.max-recv-msg-size",
+        bodyLimitFlag,
         // vmagent retries every status but 400, 409 and 415 for ever, and sends nothing else meanwhile.
         tooLargeStatus: 400,
       },
@@ -61,9 +64,7 @@ export function registerDistributorRoutes(
           admission.resize(body.length);
           const connection = request.socket;
           const context = { admission, retryAttempt: retryAttempt(request), format, connection };
-          const push = (): Promise<PushOutcome> => distributor.push(request.tenant, body, context);
-          const decodedBytes = Math.min(declaredBytes(body), maxRecvMsgSizeBytes);
-          return reserveDecoded(request, decodedBytes)?.then(push) ?? push();
+          return distributor.push(request.tenant, body, context);
         });
         if (outcome.counts !== undefined) setWritten(reply, outcome.counts.written);
         if (outcome.status >= 300) throw errorOf(outcome);
@@ -71,6 +72,17 @@ export function registerDistributorRoutes(
       },
     });
   }
+}
+
+/** The configured limit, or what the process's memory allows, with the name of its cause. */
+export function bodyLimitOf(
+  { memory }: Distributor,
+  configuredBytes: number,
+  flag: string,
+): { readonly bodyLimit: number; readonly bodyLimitFlag: string } {
+  return memory.bodyBytesMax < configuredBytes
+    ? { bodyLimit: memory.bodyBytesMax, bodyLimitFlag: "the memory of the process" }
+    : { bodyLimit: configuredBytes, bodyLimitFlag: flag };
 }
 
 /** An onRequest hook that refuses a push before its body is read, or sets `request.admission`. */

@@ -16,9 +16,6 @@ type Done = (error: Error | null, body?: Buffer) => void;
 
 const SMALL_BODY_BYTES = 64 * 1024;
 const JOINED_BYTES_MAX = 2 ** 20;
-const SMALL_DECODED_BYTES = 2 ** 20;
-/** The decompressed body, its rows, and their frames. */
-const DECODED_COPIES = 3;
 
 /** Emitted on the request when a client that sent "Expect: 100-continue" may start to send the body. */
 export const BODY_WANTED = "muninn-body-wanted";
@@ -62,6 +59,8 @@ export function readBody(
     if (budget === undefined || sizeBytes <= SMALL_BODY_BYTES) return;
     // What has arrived counts, not what was announced: an idle sender must not hold the budget.
     request.bodyMemory ??= budget.open(request.tenant);
+    // With half of the budget it is the only large one, and a slow sender leaves the rest to others.
+    if (request.bodyMemory.heldBytes + 2 * chunk.length > budget.limitBytes / 2) return;
     const reserved = request.bodyMemory.reserve((whole === undefined ? 2 : 1) * chunk.length);
     if (reserved === undefined) return;
     source.pause();
@@ -78,24 +77,6 @@ export function readBody(
   source.on("end", onEnd);
   source.on("error", onBroken);
   source.on("close", onBroken);
-}
-
-/**
- * Before a body is decompressed or translated to so many bytes. Never refuses. One request is counted with at most half of the
- * budget: it then runs alone among the large ones, and does not hold up the others.
- */
-export function reserveDecoded(
-  request: FastifyRequest,
-  decodedBytes: number,
-): Promise<void> | undefined {
-  const { bodyBudget: budget } = request.server;
-  // The account of a closed connection would never be closed.
-  if (budget === undefined || decodedBytes <= SMALL_DECODED_BYTES || request.socket.destroyed)
-    return undefined;
-  const account = (request.bodyMemory ??= budget.open(request.tenant));
-  const wantedBytes = Math.min(DECODED_COPIES * decodedBytes, budget.limitBytes / 2);
-  const moreBytes = Math.floor(wantedBytes - account.heldBytes);
-  return moreBytes > 0 ? account.reserve(moreBytes) : undefined;
 }
 
 function tooLarge(

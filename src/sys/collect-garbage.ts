@@ -1,3 +1,4 @@
+import { setImmediate } from "node:timers/promises";
 import { getHeapStatistics, setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { memoryBytes } from "./process-limits.ts";
@@ -51,6 +52,23 @@ export function youngGarbageCollector(): (bytes: number) => void {
     if (sinceBytes < YOUNG_BYTES_MAX) return;
     sinceBytes = 0;
     collector()({ type: "minor", execution: "sync" });
+  };
+}
+
+/**
+ * V8 frees the memory of a Wasm instance, and buffers that have survived a pause, only in a major collection. In a small process
+ * the next large push would come first. The result is called with the size of such garbage.
+ */
+export function oldGarbageCollector(): (bytes: number) => Promise<void> {
+  const bytesMax = memoryBytes() / 8;
+  let sinceBytes = 0;
+  return async (bytes) => {
+    sinceBytes += bytes;
+    if (sinceBytes < bytesMax) return;
+    sinceBytes = 0;
+    // The caller's frames still refer to it.
+    await setImmediate();
+    collectGarbage("regular");
   };
 }
 

@@ -7,7 +7,7 @@ import { timeOutOnIdleness } from "../../http/read-timeouts.ts";
 import type { BlockUploads } from "./block-uploads.ts";
 import type { UploadId } from "./upload-state.ts";
 
-const META_BYTES_MAX = 1 << 20;
+export const META_BYTES_MAX = 1 << 20;
 
 export function registerUploadRoutes(app: FastifyInstance, uploads: BlockUploads): void {
   const options = {

@@ -8,6 +8,7 @@
  */
 import type { Registry } from "prom-client";
 import type { Clock, Timer } from "../../base/clock.ts";
+import type { Holding, ProcessMemory } from "../../base/process-memory.ts";
 import type { Random } from "../../base/random.ts";
 import type { KvStore } from "../../gossip/kv/kv-store.ts";
 import type { Watch } from "../../gossip/kv/watchers.ts";
@@ -36,6 +37,7 @@ export interface HaTrackerDependencies {
   readonly registry: Registry;
   readonly limits: LimitsSource;
   readonly store: HaStore;
+  readonly memory?: ProcessMemory | undefined;
   /** Since when the ingesters may have samples. Absent: they are no older than this process. */
   readonly storedSinceMs?: () => number;
 }
@@ -62,6 +64,10 @@ interface Tracked {
 }
 
 const PREFIX = "ha-tracker/";
+/** Of a cluster here, in the store and in the distributor, with the longest names. */
+const CLUSTER_BYTES = 3072;
+/** Of a tenant, also when its series have filled the memory. */
+const CLUSTERS_GRANTED = 16;
 const UPDATE_TIMEOUT_MS_MIN = 1000;
 /** More than a sender takes to batch its samples. */
 const BACKLOG_MS = 2 * 60_000;
@@ -75,6 +81,8 @@ export class HaTracker {
   readonly #metrics: HaTrackerMetrics;
   /** By tenant, then by name of the cluster. */
   readonly #tenants = new Map<string, Map<string, Tracked>>();
+  readonly #memory: ProcessMemory | undefined;
+  readonly #holdings = new Map<string, Holding | undefined>();
   /** In -1 .. 1. Distributors write at different times: the first one spares the others. */
   readonly #jitter: number;
   readonly #startedAtMs: number;
@@ -89,6 +97,7 @@ export class HaTracker {
     this.#random = dependencies.random;
     this.#limits = dependencies.limits;
     this.#store = dependencies.store;
+    this.#memory = dependencies.memory;
     this.#metrics = newHaTrackerMetrics(dependencies.registry, () => this.#all());
     this.#startedAtMs = dependencies.clock.nowMs();
     this.#storedSinceMs = dependencies.storedSinceMs;
@@ -202,7 +211,9 @@ export class HaTracker {
 
   #decideFirst(tenant: string, cluster: string, replica: string, limits: Limits): HaVerdict {
     const count = this.#tenants.get(tenant)?.size ?? 0;
-    if (count >= clustersMax(limits)) return "too-many-clusters";
+    const hasRoom =
+      count < CLUSTERS_GRANTED || (this.#memory?.roomFor(tenant) ?? Infinity) >= CLUSTER_BYTES;
+    if (count >= clustersMax(limits) || !hasRoom) return "too-many-clusters";
     this.#write(tenant, cluster, (now, nowMs) =>
       now === undefined || isRemoved(now) ? elect(now, replica, nowMs) : undefined,
     );
@@ -248,12 +259,17 @@ export class HaTracker {
     }
     clusters.set(name, { cluster: new Cluster(elected, nowMs), updates: 0 });
     this.#tenants.set(tenant, clusters);
+    if (clusters.size === 1) this.#holdings.set(tenant, this.#memory?.hold("tenants", tenant));
+    this.#holdings.get(tenant)?.set(CLUSTER_BYTES * clusters.size);
   }
 
   #forget(tenant: string, name: string): void {
     const clusters = this.#tenants.get(tenant);
     clusters?.delete(name);
-    if (clusters?.size === 0) this.#tenants.delete(tenant);
+    this.#holdings.get(tenant)?.set(CLUSTER_BYTES * (clusters?.size ?? 0));
+    if (clusters?.size !== 0) return;
+    this.#tenants.delete(tenant);
+    this.#holdings.delete(tenant);
   }
 
   #scheduleCleanup(): void {

@@ -21,7 +21,7 @@ export type Compression = keyof typeof DECODERS | "identity";
 /** Zstd and LZ4 encoders rarely state the size. */
 const USUAL_RATIO = 10;
 /** Each frame costs a decoder of its own. Senders write one. */
-const ZSTD_FRAMES_MAX = 1024;
+export const ZSTD_FRAMES_MAX = 1024;
 
 export function isCompression(name: string): name is Compression {
   return name === "identity" || Object.hasOwn(DECODERS, name);

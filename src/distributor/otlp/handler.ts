@@ -4,8 +4,10 @@ import type { LimitsSource } from "../../model/limits.ts";
 import type { ExportResult, ForwardedExport } from "../../rpc/calls/otlp.ts";
 import type { Admission } from "../admission.ts";
 import type { Distributor } from "../distributor.ts";
+import type { Allowance } from "../push-memory.ts";
 import type { PushOutcome } from "../push-outcome.ts";
 import { errorOf } from "../routes.ts";
+import { expectedBytes } from "./decompress.ts";
 import type { Converted, ConverterDependencies, DeltaConverter } from "./deltas/converter.ts";
 import { lossOf } from "./loss.ts";
 import type { NewCounters } from "./new-counters.ts";
@@ -33,9 +35,14 @@ interface Context {
   readonly admission: Admission;
   /** It comes from another distributor, and goes no further. */
   readonly isForwarded?: boolean;
-  /** Waits for memory. */
-  readonly reserve?: (sizeBytes: number) => Promise<void> | undefined;
 }
+
+/** Of a decompressed body's size: the allowance that it usually needs. */
+const EXPANSION = { protobuf: 16, json: 5 } as const;
+/** The least that is tried first, since a few histograms or deltas make far more series than that. */
+const FIRST_BYTES = 8 * 2 ** 20;
+/** Of a translation's size: itself, a kernel's copy of it, and its rows. */
+const TRANSLATION_COPIES = 4;
 
 export class OtlpHandler {
   readonly #options: OtlpOptions;
@@ -49,12 +56,8 @@ export class OtlpHandler {
   }
 
   /** Throws if nothing is stored. */
-  async store(
-    body: OtlpBody,
-    { admission, isForwarded = false, reserve }: Context,
-  ): Promise<PartialLoss | undefined> {
-    const { distributor, limits, converter, lastSamples, forward, pause, noteGarbage } = this.#deps;
-    const { tenant, bytes } = body;
+  async store(body: OtlpBody, context: Context): Promise<PartialLoss | undefined> {
+    const { distributor, lastSamples, pause } = this.#deps;
     if (this.#receiver === undefined) {
       const [code, counters] = await Promise.all([
         import("./receiver.ts"),
@@ -63,22 +66,45 @@ export class OtlpHandler {
       this.#receiver ??= new code.OtlpReceiver(this.#options, pause);
       this.#newCounters ??= lastSamples && new counters.NewCounters({ distributor, lastSamples });
     }
-    const translation = await this.#receiver.translate(body, {
+    const receiver = this.#receiver;
+    const { memory } = distributor;
+    const firstBytes = Math.max(
+      EXPANSION[body.encoding] * expectedBytes(body.bytes, body.compression),
+      Math.min(FIRST_BYTES, memory.quickBytesMax),
+    );
+    return await memory.run(body.tenant, firstBytes, (allowance) =>
+      this.#store(receiver, body, context, allowance),
+    );
+  }
+
+  /** It never waits for memory: a request that waits for its delta streams holds some. */
+  async #store(
+    receiver: OtlpReceiver,
+    body: OtlpBody,
+    { admission, isForwarded = false }: Context,
+    allowance: Allowance,
+  ): Promise<PartialLoss | undefined> {
+    const { distributor, limits, converter, forward, noteGarbage } = this.#deps;
+    const { tenant, bytes } = body;
+    const translation = await receiver.translate(body, allowance.bytes, {
       limits: limits.forTenant(tenant),
       validTimes: distributor.validTimesOf(tenant),
     });
+    const { deltas } = translation;
+    const isSmall =
+      translation.body.length <= distributor.memory.quickBytesMax / TRANSLATION_COPIES;
+    if (isSmall && deltas === undefined)
+      allowance.keep(TRANSLATION_COPIES * translation.body.length);
     noteGarbage?.(translation.body.buffer.byteLength);
     const push = async (all: Buffer, freeSamples = 0): Promise<PushOutcome> => {
       admission.resize(bytes.length + all.length);
-      const context = { admission, freeSamples, format: "1.0-uncompressed" } as const;
+      const memoryBytes = allowance.bytes - all.length - (deltas?.heldBytes ?? 0);
+      const context = { admission, freeSamples, memoryBytes, format: "1.0-uncompressed" } as const;
       const outcome = await distributor.push(tenant, all, context);
       return isForwarded ? withExamples(outcome) : outcome;
     };
-    const { deltas } = translation;
     const forwarded = deltas && !isForwarded ? await forward(body) : undefined;
     if (forwarded !== undefined) return forwarded.loss && partialLoss(forwarded.loss);
-    // Not while it holds its streams: those that wait for them hold memory.
-    await reserve?.(translation.body.length);
     const series = (await this.#newCounters?.withStarts(tenant, translation)) ?? translation.body;
     const { outcome, omission, hasStoredBefore }: Converted = deltas
       ? await converter.convert(tenant, deltas, (totals, repeatedSamples) =>
@@ -100,7 +126,7 @@ export class OtlpHandler {
 
   /** The distributor that forwarded it has applied the request rate limit. */
   async storeForwarded(request: ForwardedExport, signal?: AbortSignal): Promise<ExportResult> {
-    const admission = this.#deps.distributor.admitForwarded(request.bytes.length);
+    const admission = this.#deps.distributor.admitForwarded(request.tenant, request.bytes.length);
     if ("status" in admission) throw errorOf(admission);
     try {
       const body = { ...request, isAbandoned: () => signal?.aborted === true };

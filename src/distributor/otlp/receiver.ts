@@ -5,6 +5,7 @@ import { QueryGate } from "../../base/query-gate.ts";
 import { jsonToProtobuf } from "../../wire/otlp/json.ts";
 import { ProtoWriter } from "../../wire/otlp/proto-writer.ts";
 import type { OtlpEncoding } from "../../wire/otlp/responses.ts";
+import { AllowanceExceeded, FORM_SHARE } from "../push-memory.ts";
 import { type Compression, decompress, SIZE_FLAG } from "./decompress.ts";
 import { type Translation, type TranslationOptions, translate } from "./translate.ts";
 
@@ -28,6 +29,7 @@ type Rules = Pick<TranslationOptions, "limits" | "validTimes">;
 
 /** Some milliseconds of work. A request that needs more is large. */
 const SLICE_BYTES = 2 * 2 ** 20;
+const AS_SERIES = "as Prometheus series";
 const LARGE_AT_ONCE = 4;
 const NEVER = new AbortController().signal;
 
@@ -47,7 +49,9 @@ export class OtlpReceiver {
     this.#pause = pause;
   }
 
-  async translate(body: OtlpBody, rules: Rules): Promise<Translation> {
+  /** Throws AllowanceExceeded beyond `memoryBytes`. */
+  async translate(body: OtlpBody, memoryBytes: number, rules: Rules): Promise<Translation> {
+    const formBytes = Math.floor(memoryBytes * FORM_SHARE);
     let leave: (() => void) | undefined;
     const pause = async (): Promise<void> => {
       leave ??= await this.#large.enter(body.tenant, NEVER);
@@ -55,11 +59,11 @@ export class OtlpReceiver {
       if (body.isAbandoned()) throw new OpError("body-incomplete", "the client has hung up");
     };
     try {
-      const bytesMax = this.#options.maxOtlpRequestSizeBytes;
+      const { bytesMax, tooLarge } = this.#bound("after decompression", formBytes);
       const bounds = { bytesMax, sliceBytes: SLICE_BYTES, pause };
       const plain = await decompress(body.bytes, body.compression, bounds);
-      if (plain === undefined) throw tooLarge("after decompression", bytesMax, SIZE_FLAG);
-      const steps = this.#steps(plain, body.encoding, rules);
+      if (plain === undefined) throw tooLarge();
+      const steps = this.#steps(plain, body.encoding, formBytes, rules);
       for (;;) {
         const step = steps.next();
         if (step.done === true) {
@@ -73,26 +77,38 @@ export class OtlpReceiver {
     }
   }
 
-  *#steps(plain: Buffer, encoding: OtlpEncoding, rules: Rules): Generator<void, Translation> {
-    const { maxOtlpRequestSizeBytes, maxRecvMsgSizeBytes: bytesMax } = this.#options;
+  *#steps(
+    plain: Buffer,
+    encoding: OtlpEncoding,
+    formBytes: number,
+    rules: Rules,
+  ): Generator<void, Translation> {
     let request = plain;
     if (encoding === "json") {
-      const out = new ProtoWriter(
-        Math.min(plain.length, SLICE_BYTES),
-        maxOtlpRequestSizeBytes,
-        () => tooLarge("as protobuf", maxOtlpRequestSizeBytes, SIZE_FLAG),
-      );
+      const { bytesMax, tooLarge } = this.#bound("as protobuf", formBytes);
+      const out = new ProtoWriter(Math.min(plain.length, SLICE_BYTES), bytesMax, tooLarge);
       yield* jsonToProtobuf(plain, out, SLICE_BYTES);
       request = out.written;
     }
     const translation = yield* translate(request, {
       ...rules,
-      bytesMax,
+      ...this.#bound(AS_SERIES, formBytes),
+      objectBytesMax: formBytes,
       sliceBytes: SLICE_BYTES,
-      tooLarge: () => tooLarge("as Prometheus series", bytesMax, "-distributor.max-recv-msg-size"),
     });
     if (request !== plain && translation.deltas === undefined) free(request);
     return translation;
+  }
+
+  /** The configured limit of one form of the request, or its share of the allowance if that is less. */
+  #bound(form: string, formBytes: number): Pick<TranslationOptions, "bytesMax" | "tooLarge"> {
+    const [bytesMax, flag] =
+      form === AS_SERIES
+        ? [this.#options.maxRecvMsgSizeBytes, "-distributor.max-recv-msg-size"]
+        : [this.#options.maxOtlpRequestSizeBytes, SIZE_FLAG];
+    return formBytes < bytesMax
+      ? { bytesMax: formBytes, tooLarge: () => new AllowanceExceeded() }
+      : { bytesMax, tooLarge: () => overLimit(form, bytesMax, flag) };
   }
 }
 
@@ -101,7 +117,7 @@ function free(bytes: Buffer): void {
   if (bytes.length > Buffer.poolSize) freeBytes([bytes]);
 }
 
-function tooLarge(form: string, limitBytes: number, flag: string): OpError {
+function overLimit(form: string, limitBytes: number, flag: string): OpError {
   return new OpError(
     "otlp-too-large",
     `${form} the request is larger than the limit of ${limitBytes} bytes (err-mimir-distributor-max-otlp-request-size); send smaller batches, or raise ${flag}`,

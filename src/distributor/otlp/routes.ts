@@ -1,6 +1,5 @@
 /** OTLP/HTTP for metrics, at Mimir's path and at Prometheus'. See docs/send/opentelemetry.md. */
 import type { FastifyInstance, FastifyReply, FastifyRequest } from "fastify";
-import { reserveDecoded } from "../../http/body.ts";
 import type { ErrorFormat } from "../../http/server.ts";
 import {
   CONTENT_TYPES,
@@ -10,8 +9,8 @@ import {
 } from "../../wire/otlp/responses.ts";
 import type { Admission } from "../admission.ts";
 import type { Distributor } from "../distributor.ts";
-import { admissionHook, quoted, whileAdmitted } from "../routes.ts";
-import { type Compression, expectedBytes, isCompression, SIZE_FLAG } from "./decompress.ts";
+import { admissionHook, bodyLimitOf, quoted, whileAdmitted } from "../routes.ts";
+import { type Compression, isCompression, SIZE_FLAG } from "./decompress.ts";
 import type { OtlpHandler } from "./handler.ts";
 import type { OtlpOptions } from "./receiver.ts";
 
@@ -25,7 +24,12 @@ export function registerOtlpRoutes(
   distributor: Distributor,
   otlp: OtlpHandler,
 ): void {
-  const admit = admissionHook(app, distributor, options.maxOtlpRequestSizeBytes, whyUnsupported);
+  const { bodyLimit, bodyLimitFlag } = bodyLimitOf(
+    distributor,
+    options.maxOtlpRequestSizeBytes,
+    SIZE_FLAG,
+  );
+  const admit = admissionHook(app, distributor, bodyLimit, whyUnsupported);
   const handler = async (
     request: FastifyRequest,
     reply: FastifyReply,
@@ -38,11 +42,9 @@ export function registerOtlpRoutes(
     distributor.countsOf(tenant).otlpRequests++;
     const compression = compressionOf(request) ?? "identity";
     const isAbandoned = (): boolean => reply.raw.destroyed;
-    const plainBytes = expectedBytes(bytes, compression);
-    await reserveDecoded(request, Math.min(plainBytes, options.maxOtlpRequestSizeBytes));
     const loss = await otlp.store(
       { tenant, bytes, encoding, compression, isAbandoned },
-      { admission, reserve: (sizeBytes) => reserveDecoded(request, sizeBytes) },
+      { admission },
     );
     // For the request log and the tenants page, since the status will not show it.
     if (loss !== undefined) request.failure = { error: loss.error, level: "debug" };
@@ -53,8 +55,8 @@ export function registerOtlpRoutes(
     app.route({
       method: "POST",
       url,
-      bodyLimit: options.maxOtlpRequestSizeBytes,
-      config: { access: "write", isPush: true, bodyLimitFlag: SIZE_FLAG, errorFormat },
+      bodyLimit,
+      config: { access: "write", isPush: true, bodyLimitFlag, errorFormat },
       onRequest: [app.requireTenant, admit],
       handler: (request, reply) =>
         whileAdmitted(request, (admission) => handler(request, reply, admission)),

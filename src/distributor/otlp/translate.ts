@@ -16,6 +16,7 @@ import {
   TEMPORALITY,
 } from "../../wire/otlp/request.ts";
 import type { ValidTimes } from "../intake-limits.ts";
+import { AllowanceExceeded } from "../push-memory.ts";
 import { RequestDeltas } from "./deltas/request-deltas.ts";
 import { deltaProblem } from "./deltas/totals.ts";
 import { explicitProblem, nativeProblem } from "./histograms.ts";
@@ -62,6 +63,8 @@ export interface TranslationOptions {
   /** A larger result throws `tooLarge()`: labels are repeated for each series, so it can be many times the request. */
   readonly bytesMax: number;
   readonly tooLarge: () => Error;
+  /** For what is kept of resources and delta points. More throws AllowanceExceeded. */
+  readonly objectBytesMax?: number;
   /** The generator yields after about this many bytes, read and written together. */
   readonly sliceBytes: number;
 }
@@ -76,6 +79,8 @@ export function translate(
 
 /** Counted for each message, so that many empty ones fill a slice too. */
 const MESSAGE_COST_BYTES = 64;
+/** Heap of a ResourceExport, without its lists. */
+const EXPORT_BYTES = 512;
 const METADATA_TYPES = { unknown: 0, counter: 1, gauge: 2, histogram: 3, summary: 5 } as const;
 
 const TOO_LONG = `is longer than ${ITEM_BYTES_MAX} bytes`;
@@ -200,6 +205,7 @@ class Translator {
     if (isConverted) {
       this.#deltas ??= new RequestDeltas(this.#reader, this.#labels, this.#options);
       this.#deltas.add(family, point, { span, ...source });
+      this.#checkObjects();
     } else {
       this.#series.write(family, point);
       const isNewStart = point.startMs > 0 && point.startMs !== this.#startsMs.at(-1);
@@ -293,6 +299,12 @@ class Translator {
       oldCounters: this.#series.takeOldCounters(),
     });
     this.#startsMs = [];
+    this.#checkObjects();
+  }
+
+  #checkObjects(): void {
+    const bytes = EXPORT_BYTES * this.#exports.length + (this.#deltas?.heldBytes ?? 0);
+    if (bytes > (this.#options.objectBytesMax ?? Infinity)) throw new AllowanceExceeded();
   }
 
   #noteTarget(): void {

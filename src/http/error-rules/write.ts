@@ -81,7 +81,7 @@ export const WRITE_ERROR_RULES: Readonly<Record<string, ErrorRule>> = {
   "push-too-large": rule(
     413,
     "too_large_entry",
-    "The labels of one series exceed the buffer of the write-ahead log. The other series of the push are stored. Remote write gets 400.",
+    "Decoding the push takes more than a quarter of the process's memory, and nothing from it is stored. Or the labels of one series exceed the buffer of the write-ahead log, and the other series are stored. Remote write gets 400.",
   ),
   "tenant-deleted": rule(
     409,

@@ -52,6 +52,7 @@ export {
   knownSeriesLimit,
   sweepKnownSeries,
 } from "./intake/known-series";
+export { memoryTouched, setHardLimit } from "./base/memory";
 export { alloc, allocArea, memoryUsed, releaseArea } from "./base/memory";
 export { powersOfTen } from "./query/number-text";
 export { headsArea, pointsArea, writePoints } from "./query/points-json";

@@ -100,6 +100,7 @@ interface Decoded {
   /** Undefined: HA is off. */
   readonly pairs: readonly HaPair[] | undefined;
   readonly hasSymbols: boolean;
+  readonly extrasBytesMax: number;
 }
 
 /** Exemplars and metadata: `readRows` makes an object of each. */
@@ -189,6 +190,7 @@ function* extrasOf(control: DataView, decoded: Decoded): Work<IntakeExtras | und
   return yield* readExtras({
     memory: Buffer.from(control.buffer),
     symbols: symbolsOf(control, decoded),
+    bytesMax: decoded.extrasBytesMax,
     exemplars: { at: decoded.output(Buffers.OUTPUT_EXEMPLARS), bytes, excess: excessExemplars },
     metadata: { at: decoded.output(Buffers.OUTPUT_METADATA), count, excess: excessMetadata },
   });

@@ -47,6 +47,8 @@ export interface ExtrasLists {
   readonly memory: Buffer;
   /** Undefined in 1.0. */
   readonly symbols: Symbols | undefined;
+  /** Of the objects that are made of them. */
+  readonly bytesMax: number;
   readonly exemplars: { readonly at: number; readonly bytes: number; readonly excess: number };
   readonly metadata: { readonly at: number; readonly count: number; readonly excess: number };
 }
@@ -72,7 +74,18 @@ const SUFFIXES: Readonly<Record<string, RegExp>> = {
 /** Well above the 128 characters that an exemplar's labels may have. Bounds what references to long symbols expand to. */
 const EXEMPLAR_LABEL_BYTES_MAX = 4096;
 
+/** A longer message has too long labels in any case, and may decode to thousands of objects. */
+const EXEMPLAR_BYTES_MAX = 4 * EXEMPLAR_LABEL_BYTES_MAX;
+/** Heap of an exemplar or a metadata entry until it is stored, and of a label, without their text. */
+const ITEM_BYTES = 400;
+const LABEL_BYTES = 80;
+
 const STEP_ITEMS = 256;
+
+/** They need more than `ExtrasLists.bytesMax`. */
+export class TooManyExtras extends RangeError {}
+
+type Spend = (bytes: number) => void;
 
 const valueAndTime = { value: { type: "double", id: 2 }, timestamp: { type: "int64", id: 3 } };
 const root = protobuf.Root.fromJSON({
@@ -113,15 +126,22 @@ export function* readExtras(lists: ExtrasLists): Work<IntakeExtras> {
   };
   skip("exemplars", "too-many", lists.exemplars.excess);
   skip("metadata", "too-many", lists.metadata.excess);
-  const exemplars = yield* readExemplars(lists, skip);
-  const metadata = yield* readMetadata(lists, skip);
+  let leftBytes = lists.bytesMax;
+  const spend: Spend = (bytes) => {
+    leftBytes -= bytes;
+    if (leftBytes < 0) throw new TooManyExtras();
+  };
+  const exemplars = yield* readExemplars(lists, skip, spend);
+  const metadata = yield* readMetadata(lists, skip, spend);
   return { exemplars, metadata, skipped: [...skipped.values()] };
 }
 
 function* readExemplars(
   { memory, symbols, exemplars }: ExtrasLists,
   skip: Skip,
+  spend: Spend,
 ): Work<IntakeExemplar[]> {
+  spend(exemplars.bytes);
   const list = Buffer.from(memory.subarray(exemplars.at, exemplars.at + exemplars.bytes));
   const found: IntakeExemplar[] = [];
   for (let at = 0, count = 0; at < list.length; ) {
@@ -140,12 +160,17 @@ function* readExemplars(
       if (++count % STEP_ITEMS === 0) yield;
       const start = list.readUInt32LE(at);
       const bytes = memory.subarray(start, start + list.readUInt32LE(at + 4));
+      if (bytes.length > EXEMPLAR_BYTES_MAX) {
+        skip("exemplars", "too-long");
+        continue;
+      }
       const message = tryDecode(symbols ? exemplarV2Type : exemplarType, bytes) as
         | ExemplarMessage
         | undefined;
       const labels = message === undefined ? "malformed" : labelsOf(message, symbols);
       if (typeof labels === "string") skip("exemplars", labels);
       else if (message !== undefined) {
+        spend(ITEM_BYTES + LABEL_BYTES * labels.length + bytes.length);
         const { value, timestamp } = message;
         const timestampMs = protobuf.util.LongBits.from(timestamp).toNumber();
         found.push({ seriesId, token, haNumber, seriesLabels, labels, value, timestampMs });
@@ -175,6 +200,7 @@ function labelsOf(
 function* readMetadata(
   { memory, symbols, metadata }: ExtrasLists,
   skip: Skip,
+  spend: Spend,
 ): Work<IntakeMetadata[]> {
   const found = new Map<string, IntakeMetadata>();
   for (let index = 0; index < metadata.count; index++) {
@@ -190,7 +216,11 @@ function* readMetadata(
             symbols.text(word(2)),
           );
     if (one === undefined) skip("metadata", "malformed");
-    else found.set(JSON.stringify(one), one);
+    else {
+      const key = JSON.stringify(one);
+      if (!found.has(key)) spend(ITEM_BYTES + 2 * key.length);
+      found.set(key, one);
+    }
     if ((index + 1) % STEP_ITEMS === 0) yield;
   }
   return [...found.values()];

@@ -19,6 +19,8 @@ export interface IntakeExports {
   intakeLargestBuffer(): number;
   sweepKnownSeries(part: number, parts: number): number;
   memoryUsed(): number;
+  memoryTouched(): number;
+  setHardLimit(bytes: number): void;
 }
 
 export const FORMATS = {

@@ -5,6 +5,7 @@ import * as Code from "../layout/intake-codes.ts";
 import * as Control from "../layout/intake-control.ts";
 import { HA_OFF, type HaControl, type HaLabels, type HaPair, readHaPairs } from "./ha-pairs.ts";
 import { type IntakeRows, listedCount, readRows } from "./intake-answer.ts";
+import { TooManyExtras } from "./intake-extras.ts";
 import {
   FAILURES,
   FORMATS,
@@ -29,6 +30,8 @@ export type { IntakeRows };
 export interface IntakeOptions {
   /** Series remembered as valid, over all tenants (about 90 bytes each). Others are checked each time. */
   readonly knownSeriesMax: number;
+  /** For the kernel's memory and the objects of one answer. A body that needs more is "out-of-memory". */
+  readonly bytesMax?: number;
   /** From chance, so that nobody can aim many series at one slot of the table. */
   readonly hashSeedLow: number;
   readonly hashSeedHigh: number;
@@ -71,6 +74,7 @@ export type IntakeAnswer = IntakeRows | IntakeFailure;
 
 /** Each takes a few microseconds. */
 const QUICK_ITEMS_MAX = 8192;
+const QUICK_EXTRAS_BYTES_MAX = 4 * 2 ** 20;
 
 /** Row numbers: those rows with their labels. */
 type Pass = "first" | Uint32Array;
@@ -121,7 +125,12 @@ export class IntakeKernel {
     const answer = this.#guarded(() => {
       const code = this.#intake(tenant, body, limits, "first");
       if (code >= 0 && listedCount(this.#control) > QUICK_ITEMS_MAX) return undefined;
-      return finish(this.#answer(tenant, limits, code));
+      try {
+        return finish(this.#answer(tenant, limits, code, QUICK_EXTRAS_BYTES_MAX));
+      } catch (error) {
+        if (error instanceof TooManyExtras) return undefined;
+        throw error;
+      }
     });
     if (answer !== undefined && answer.kind !== "rows") this.resendPending(tenant);
     return answer;
@@ -135,14 +144,14 @@ export class IntakeKernel {
     stepBytes = STEP_BYTES,
   ): Work<IntakeAnswer> {
     try {
+      this.#kernel.setIntakeStep(stepBytes);
       const bodyAt = this.#prepare(tenant, body.length, limits, "first");
       yield* copyBytes(body, new Uint8Array(this.#kernel.memory.buffer), bodyAt);
-      this.#kernel.setIntakeStep(stepBytes);
       let code = this.#kernel.intake(body.length);
       for (; code === Code.PAUSED; code = this.#kernel.resumeIntake()) yield;
       this.#kernel.setIntakeStep(0);
       this.#notePairs(tenant);
-      return yield* this.#answer(tenant, limits, code);
+      return yield* this.#answer(tenant, limits, code, this.freeBytes);
     } catch (error) {
       return this.#recover(error);
     }
@@ -201,6 +210,11 @@ export class IntakeKernel {
     return this.#kernel.memoryUsed();
   }
 
+  /** What the kernel's memory leaves of `bytesMax`. */
+  get freeBytes(): number {
+    return (this.#options.bytesMax ?? Infinity) - this.#kernel.memoryTouched();
+  }
+
   /** False after a write outside of a buffer: a bug. For the fuzzer. */
   get guardsIntact(): boolean {
     return this.#kernel.intakeGuardsIntact() === 1;
@@ -215,6 +229,7 @@ export class IntakeKernel {
       this.#options.hashSeedHigh,
     );
     this.#kernel.knownSeriesLimit(this.#options.knownSeriesMax);
+    if (this.#options.bytesMax !== undefined) this.#kernel.setHardLimit(this.#options.bytesMax);
     this.#clearPairs();
     this.#refresh();
   }
@@ -229,7 +244,7 @@ export class IntakeKernel {
     this.#control = new DataView(buffer, this.#controlAt, Control.CONTROL_BYTES);
   }
 
-  /** A trap can only mean that the memory is full (4 GiB): its state is unknown, so a new one takes its place. */
+  /** A trap can only mean that the memory is full: its state is unknown, so a new one takes its place. */
   #guarded<Answer>(run: () => Answer): Answer | IntakeFailure {
     try {
       return run();
@@ -239,7 +254,7 @@ export class IntakeKernel {
   }
 
   #recover(error: unknown): IntakeFailure {
-    // A RangeError: relabelling made a string longer than there can be.
+    // A RangeError: TooManyExtras, or relabelling made a string longer than there can be.
     if (!(error instanceof WebAssembly.RuntimeError || error instanceof RangeError)) throw error;
     this.#start();
     return { kind: "out-of-memory", declaredBytes: 0, offsetBytes: 0 };
@@ -286,13 +301,19 @@ export class IntakeKernel {
     for (const pair of this.#newPairs()) known.pairs.push(pair);
   }
 
-  *#answer(tenant: string, limits: IntakeLimits, code: number): Work<IntakeAnswer> {
+  *#answer(
+    tenant: string,
+    limits: IntakeLimits,
+    code: number,
+    extrasBytesMax = Infinity,
+  ): Work<IntakeAnswer> {
     const known = this.#tenant(tenant);
     if (code < 0) return this.#failure(code);
     return yield* readRows(this.#control, {
       output: (which) => this.#kernel.intakeOutput(which),
       pairs: limits.ha === undefined || known.pairs.length === 0 ? undefined : known.pairs,
       hasSymbols: limits.format === "2.0",
+      extrasBytesMax,
     });
   }
 

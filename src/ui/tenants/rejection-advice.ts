@@ -72,6 +72,9 @@ const ADVICE: ReadonlyMap<string, Advice> = new Map(
     "native-histogram-custom-buckets-not-reducible": BUCKETS,
     "invalid-native-histogram-schema": FIX_SENDER,
     "native-histograms-disabled": { limits: ["native_histograms_ingestion_enabled"] },
+    "push-memory": {
+      text: "The sender must send smaller batches, or the process needs more memory.",
+    },
     "body-too-large": TOO_LARGE,
     "distributor-max-write-message-size": TOO_LARGE,
     "unsupported-media-type": { text: "The sender must use remote write 1.0 or 2.0, with snappy." },

@@ -21,6 +21,16 @@ export interface Attribute {
 /** Arrays and maps within each other. */
 export const VALUE_DEPTH_MAX = 32;
 
+/** Attributes, exemplars and quantiles of one resource, scope or data point. Each is an object, however few bytes it has. */
+export const PARTS_MAX = 16_384;
+
+export function checkParts(reader: ProtoReader, count: number): void {
+  if (count <= PARTS_MAX) return;
+  throw reader.malformed(
+    `a resource, scope or data point has more than ${PARTS_MAX} attributes, exemplars and quantiles`,
+  );
+}
+
 const KEY_VALUE_FIELDS = fieldSet(1, 2);
 const ANY_VALUE_FIELDS = fieldSet(1, 2, 3, 4, 5, 6, 7);
 const STRING_TAG = (1 << 3) | BYTES;

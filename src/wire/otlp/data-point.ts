@@ -1,5 +1,5 @@
 /** The four data point messages of OTLP, decoded into one shape. */
-import { type Attribute, readAttribute } from "./attributes.ts";
+import { type Attribute, checkParts, readAttribute } from "./attributes.ts";
 import {
   BYTES,
   FIXED64,
@@ -126,6 +126,7 @@ export function readDataPoint(reader: ProtoReader, span: Span, kind: MetricKind)
     distribution: isNumber ? NO_DISTRIBUTION : newDistribution(),
   };
   let flags = 0;
+  let exemplarParts = 0;
   for (reader.enter(span); reader.hasMore; ) {
     const tag = reader.int32();
     if (tag === layout.attributes * 8 + BYTES) point.attributes.push(readAttribute(reader));
@@ -136,10 +137,17 @@ export function readDataPoint(reader: ProtoReader, span: Span, kind: MetricKind)
       point.isStale = reader.wasStaleMarker;
     } else if (isNumber && tag === ((6 << 3) | FIXED64)) point.value = reader.sfixed64();
     else if (tag === layout.flags * 8 + VARINT) flags = reader.int32();
-    else if (tag === layout.exemplars * 8 + BYTES) point.exemplars.push(readExemplar(reader));
-    else if (isNumber || !readDistributionField(reader, tag, kind, point.distribution)) {
+    else if (tag === layout.exemplars * 8 + BYTES) {
+      const exemplar = readExemplar(reader);
+      point.exemplars.push(exemplar);
+      exemplarParts += 1 + exemplar.attributes.length;
+    } else if (isNumber || !readDistributionField(reader, tag, kind, point.distribution)) {
       reader.skip(tag, layout.known);
     }
+    checkParts(
+      reader,
+      point.attributes.length + exemplarParts + point.distribution.quantiles.length,
+    );
   }
   point.isStale ||= (flags & NO_RECORDED_VALUE) !== 0;
   return point;
@@ -224,7 +232,7 @@ function readExemplar(reader: ProtoReader): Exemplar {
     else if (tag === ((4 << 3) | BYTES)) spanId = reader.span();
     else if (tag === ((5 << 3) | BYTES)) traceId = reader.span();
     else if (tag === ((6 << 3) | FIXED64)) value = reader.sfixed64();
-    else if (tag === ((7 << 3) | BYTES)) attributes.push(readAttribute(reader));
+    else if (tag === ((7 << 3) | BYTES)) checkParts(reader, attributes.push(readAttribute(reader)));
     else reader.skip(tag, EXEMPLAR_FIELDS);
   }
   reader.end = outerEnd;

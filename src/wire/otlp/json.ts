@@ -23,7 +23,7 @@ import {
 import { FIXED64, VARINT } from "./proto-reader.ts";
 import type { ProtoWriter } from "./proto-writer.ts";
 
-const DEPTH_MAX = 200;
+export const DEPTH_MAX = 200;
 const [QUOTE, BACKSLASH, COMMA, COLON] = [0x22, 0x5c, 0x2c, 0x3a];
 const [OPEN_OBJECT, CLOSE_OBJECT, OPEN_ARRAY, CLOSE_ARRAY] = [0x7b, 0x7d, 0x5b, 0x5d];
 const UNKNOWN_MESSAGE: JsonMessage = [];

@@ -5,7 +5,7 @@
  *
  * Fields may come in any order, so each container is passed twice: for its own fields, then for its children.
  */
-import { type Attribute, readAttribute } from "./attributes.ts";
+import { type Attribute, checkParts, readAttribute } from "./attributes.ts";
 import { BYTES, fieldSet, NO_BYTES, type ProtoReader, type Span, VARINT } from "./proto-reader.ts";
 
 /** Of a resource, a scope or a data point, each of which is decoded in one step. */
@@ -67,7 +67,8 @@ export function readResource(reader: ProtoReader, span: Span): Resource {
       if (sizeBytes > ITEM_BYTES_MAX) reader.position = reader.end;
       while (reader.hasMore) {
         const inner = reader.int32();
-        if (inner === ((1 << 3) | BYTES)) attributes.push(readAttribute(reader));
+        if (inner === ((1 << 3) | BYTES))
+          checkParts(reader, attributes.push(readAttribute(reader)));
         else reader.skip(inner, 1 << 1);
       }
       reader.end = span.end;
@@ -109,7 +110,8 @@ export function readScope(reader: ProtoReader, span: Span): Scope {
         const inner = reader.int32();
         if (inner === ((1 << 3) | BYTES)) name = reader.span();
         else if (inner === ((2 << 3) | BYTES)) version = reader.span();
-        else if (inner === ((3 << 3) | BYTES)) attributes.push(readAttribute(reader));
+        else if (inner === ((3 << 3) | BYTES))
+          checkParts(reader, attributes.push(readAttribute(reader)));
         else reader.skip(inner, SCOPE_FIELDS);
       }
       reader.end = span.end;

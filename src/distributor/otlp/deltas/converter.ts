@@ -60,6 +60,10 @@ export class DeltaConverter {
     });
   }
 
+  get stateBytes(): number {
+    return this.#states.calculatedSize;
+  }
+
   /** Requests that share a stream run one after the other. */
   async convert(tenant: string, deltas: RequestDeltas, push: PushTotals): Promise<Converted> {
     const { clock, distributor } = this.#deps;

@@ -40,8 +40,10 @@ interface Options {
 }
 
 /** Unlike other points, these are all in memory at once. */
-const HELD_BYTES_MAX = 64 * 2 ** 20;
+export const HELD_BYTES_MAX = 64 * 2 ** 20;
 const POINT_BYTES = 512;
+const EXEMPLAR_BYTES = 256;
+const ATTRIBUTE_BYTES = 128;
 /** Of one request. With more series than fit, each gets fewer repeats. */
 const REPEATED_BYTES_MAX = 32 * 2 ** 20;
 const FLOAT_BYTES = 18;
@@ -67,6 +69,11 @@ export class RequestDeltas {
     this.#scratch = new ProtoWriter(512, options.bytesMax, options.tooLarge);
   }
 
+  /** An estimate. */
+  get heldBytes(): number {
+    return this.#heldBytes;
+  }
+
   get streams(): RequestStream[] {
     return [...this.#streams.values()];
   }
@@ -82,6 +89,9 @@ export class RequestDeltas {
     const { positive, negative } = point.distribution;
     const buckets = positive.counts.length + negative.counts.length;
     this.#heldBytes += POINT_BYTES + labels.length + span.end - span.start + 8 * buckets;
+    for (const { attributes } of point.exemplars) {
+      this.#heldBytes += EXEMPLAR_BYTES + ATTRIBUTE_BYTES * attributes.length;
+    }
     if (this.#heldBytes > HELD_BYTES_MAX) {
       const text = `the request's delta points need more than ${HELD_BYTES_MAX} bytes of memory; send smaller batches`;
       throw new OpError("otlp-too-large", text);
@@ -106,7 +116,7 @@ export class RequestDeltas {
     // Equal points in one request are no retry: a processor has removed the attribute in which they differed.
     const earlier = this.#occurrences.get(own) ?? 0;
     this.#occurrences.set(own, earlier + 1);
-    stream.points.push({ point, fingerprint: own + earlier });
+    stream.points.push({ point: { ...point, attributes: [] }, fingerprint: own + earlier });
   }
 
   newWriter(): StreamWriter {

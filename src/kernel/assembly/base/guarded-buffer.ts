@@ -1,13 +1,13 @@
 /**
  * Growing buffers with guards. A buffer is named by the address of its descriptor:
  *
- *     descriptor   0 address u32 · 4 capacity u32 (bytes, without slack and guards)
- *     area         16 guard bytes | capacity | 32 slack bytes | 16 guard bytes
+ *     descriptor   0 address u32 · 4 capacity u32 (bytes, without slack and guards) · 8 ahead u32
+ *     area         16 guard bytes | capacity | 32 slack bytes | 16 guard bytes | ahead
  *
  * Wide loads and stores may run over into the slack. The guards are never written after the buffer is made:
  * `guardIntact` tells whether anything did, for the fuzzer and for assertions.
  */
-import { alloc, allocArea, releaseArea } from "./memory";
+import { alloc, allocArea, allocUntouched, releaseArea, touch } from "./memory";
 
 const GUARD: u64 = 0xa5c3965a3c69f00f;
 const GUARD_BYTES: usize = 16;
@@ -15,7 +15,7 @@ export const SLACK_BYTES: usize = 32;
 const OVERHEAD_BYTES: usize = 2 * GUARD_BYTES + SLACK_BYTES;
 
 export function newBuffer(): usize {
-  return alloc(8);
+  return alloc(12);
 }
 
 // @ts-ignore: decorator
@@ -38,24 +38,52 @@ export function reserve(buffer: usize, used: u32, wanted: u32): usize {
   return at != 0 && wanted <= capacityOf(buffer) ? at : grow(buffer, used, wanted);
 }
 
+/** For an empty buffer: lets it grow to `bytes` in place. Only the part that is reserved later counts as memory in use. */
+export function reserveAhead(buffer: usize, bytes: u32): void {
+  if (addressOf(buffer) != 0 && bytes <= capacityOf(buffer) + load<u32>(buffer, 8)) return;
+  const areaBytes = areaBytesFor(bytes);
+  moveTo(buffer, allocUntouched(areaBytes), 0, 0);
+  store<u32>(buffer, <u32>(areaBytes - OVERHEAD_BYTES), 8);
+}
+
 function grow(buffer: usize, used: u32, wanted: u32): usize {
-  const at = addressOf(buffer);
   const capacity = capacityOf(buffer);
-  // Areas are powers of two: take all of the one that fits. 2 GiB is far above any limit on requests.
+  const ahead = load<u32>(buffer, 8);
+  if (ahead != 0 && wanted - capacity <= ahead) {
+    const more = min<u32>(ahead, max<u32>(wanted - capacity, max<u32>(capacity >> 4, 4096)));
+    touch(more);
+    store<u32>(buffer, ahead - more, 8);
+    setCapacity(buffer, capacity + more);
+  } else {
+    const areaBytes = areaBytesFor(wanted);
+    moveTo(buffer, allocArea(areaBytes), <u32>(areaBytes - OVERHEAD_BYTES), used);
+  }
+  return addressOf(buffer);
+}
+
+/** Areas are powers of two. 2 GiB is far above any limit on requests. */
+function areaBytesFor(wanted: u32): usize {
   if (wanted > 0x7fffff00) unreachable();
-  const areaBytes: usize = <usize>1 << (32 - clz<u32>(wanted + <u32>OVERHEAD_BYTES - 1));
-  const area = allocArea(areaBytes);
-  const grown = area + GUARD_BYTES;
-  const grownCapacity = areaBytes - OVERHEAD_BYTES;
-  if (used > 0) memory.copy(grown, at, used);
+  return <usize>1 << (32 - clz<u32>(wanted + <u32>OVERHEAD_BYTES - 1));
+}
+
+function moveTo(buffer: usize, area: usize, capacity: u32, used: u32): void {
+  const at = addressOf(buffer);
+  if (used > 0) memory.copy(area + GUARD_BYTES, at, used);
   store<u64>(area, GUARD);
   store<u64>(area, GUARD, 8);
-  store<u64>(grown + grownCapacity + SLACK_BYTES, GUARD);
-  store<u64>(grown + grownCapacity + SLACK_BYTES, GUARD, 8);
-  if (at != 0) releaseArea(at - GUARD_BYTES, <usize>capacity + OVERHEAD_BYTES);
-  store<u32>(buffer, <u32>grown);
-  store<u32>(buffer, <u32>grownCapacity, 4);
-  return grown;
+  // The next user of an area with untouched bytes would not count them.
+  if (at != 0 && load<u32>(buffer, 8) == 0) releaseArea(at - GUARD_BYTES, <usize>capacityOf(buffer) + OVERHEAD_BYTES);
+  store<u32>(buffer, <u32>(area + GUARD_BYTES));
+  store<u32>(buffer, 0, 8);
+  setCapacity(buffer, capacity);
+}
+
+function setCapacity(buffer: usize, capacity: u32): void {
+  const after = addressOf(buffer) + capacity + SLACK_BYTES;
+  store<u64>(after, GUARD);
+  store<u64>(after, GUARD, 8);
+  store<u32>(buffer, capacity, 4);
 }
 
 /** Gives the area back if it is large, so that one big request does not cost memory for good. What it held is gone. */

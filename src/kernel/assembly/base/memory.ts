@@ -29,7 +29,7 @@ export function alloc(size: usize): usize {
   const at = top;
   // In 64 bits: the size of a memory of 4 GiB is 0 in 32.
   const end = <u64>at + ((<u64>size + 15) & ~15);
-  if (end > u32.MAX_VALUE) unreachable();
+  if (end > u32.MAX_VALUE || <i64>end - untouched > hardLimit) unreachable();
   const have = <u64>memory.size() * PAGE_BYTES;
   if (end > have) {
     const missing = <i32>((end - have + PAGE_BYTES - 1) / PAGE_BYTES);
@@ -79,6 +79,30 @@ export function releaseArea(at: usize, size: usize): void {
   const slot = freeAreas + (<usize>sizeClass(size)) * sizeof<usize>();
   store<usize>(at, load<usize>(slot));
   store<usize>(slot, at);
+}
+
+let hardLimit: i64 = i64.MAX_VALUE;
+/** Bytes that `alloc` gave out, and that their owner will not write to before it calls `touch`. They are not resident. */
+let untouched: i64 = 0;
+
+/** `alloc` and `touch` trap beyond it. */
+export function setHardLimit(bytes: f64): void {
+  hardLimit = <i64>bytes;
+}
+
+/** As `alloc`, but only what is passed to `touch` later counts against the hard limit. */
+export function allocUntouched(size: usize): usize {
+  untouched += size;
+  return alloc(size);
+}
+
+export function touch(size: usize): void {
+  untouched -= size;
+  if (<i64>top - untouched > hardLimit) unreachable();
+}
+
+export function memoryTouched(): f64 {
+  return <f64>(<i64>top - untouched);
 }
 
 let softLimit: u64 = u32.MAX_VALUE;

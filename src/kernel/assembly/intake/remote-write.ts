@@ -15,7 +15,7 @@
  *     wanted    u32 row numbers, rising (resend pass)
  */
 import { canonical, labelSlots, prepareCanonical, setHaLabels } from "./canonical";
-import { addressOf, capacityOf, guardIntact, newBuffer, reserve } from "../base/guarded-buffer";
+import { addressOf, capacityOf, guardIntact, newBuffer, reserve, reserveAhead } from "../base/guarded-buffer";
 import { beginHaPairs, newHaPairs, newHaPairsIntact, prepareHaPairs } from "./ha-pairs";
 import { beginExtras, exemplarList, extrasIntact, metadataList, prepareExtras } from "./extras";
 import { histogramsIntact, prepareHistograms } from "./histograms";
@@ -108,11 +108,17 @@ export function intakeStart(seedLow: u32, seedHigh: u32): usize {
 
 /** The address of an INPUT buffer, with room for `length` bytes. */
 export function intakeInput(which: u32, length: u32): usize {
-  if (which == INPUT_BODY) return reserve(body, 0, length);
+  if (which == INPUT_BODY) return reserveWhole(body, length);
   if (which == INPUT_TENANT) return reserve(tenantName, 0, length + 16);
   if (which == INPUT_WANTED) return reserve(wanted, 0, length);
   if (which == INPUT_HA_LABELS) return reserve(haLabels, 0, length);
-  return reserve(decoded, 0, length);
+  return reserveWhole(decoded, length);
+}
+
+/** A large body counts with its size, not with the next power of two. */
+function reserveWhole(buffer: usize, length: u32): usize {
+  if (isStepped()) reserveAhead(buffer, length);
+  return reserve(buffer, 0, length);
 }
 
 /** The address of an OUTPUT buffer. */
@@ -174,7 +180,7 @@ export function intake(bodyLength: u32): i32 {
   if (declared > <i64>load<u32>(control, DECODED_BYTES_MAX)) return TOO_LARGE;
   // An element of at most 5 bytes makes at most 64: a declaration beyond that is a lie, and not worth memory.
   if (declared > <i64>bodyLength * 64) return BAD_SNAPPY;
-  const start = reserve(decoded, 0, <u32>declared);
+  const start = reserveWhole(decoded, <u32>declared);
   decodedBytes = <u32>declared;
   compressedEnd = isPlain ? 0 : source + bodyLength;
   if (!isPlain) beginSnappy(source, start);
@@ -182,8 +188,8 @@ export function intake(bodyLength: u32): i32 {
   const labelsAt = addressOf(haLabels);
   setHaLabels(labelsAt, clusterLabelLength, labelsAt + clusterLabelLength, load<u16>(control, HA_REPLICA_BYTES));
   beginHaPairs();
+  if (isStepped()) reserveRows(<u32>declared, format == FORMAT_V2);
   beginRows(<u32>declared);
-  if (isStepped()) reserveRows(<u32>declared);
   beginExtras();
   beginRequest(start, format == FORMAT_V2);
   if (format == FORMAT_V2) beginRequestV2(start, start + decodedBytes);

@@ -10,7 +10,7 @@
  *     seen      u32 slots of a hash table over the timestamps of one series, for duplicates
  */
 import { canonical, canonicalLength } from "./canonical";
-import { addressOf, capacityOf, guardIntact, newBuffer, reserve } from "../base/guarded-buffer";
+import { addressOf, capacityOf, guardIntact, newBuffer, reserve, reserveAhead } from "../base/guarded-buffer";
 
 export let ids: usize = 0;
 export let tokens: usize = 0;
@@ -86,14 +86,14 @@ export function beginRows(decodedBytes: u32): void {
 
 const RESERVED_BYTES_MAX: u32 = 120 << 20;
 
-/** For a large body, where doubling would copy tens of megabytes in one step. Pages that stay unused take no memory. */
-export function reserveRows(decodedBytes: u32): void {
+/** Before `beginRows`, for a large body, where doubling would copy tens of megabytes in one step. Pages that stay unused take no memory. */
+export function reserveRows(decodedBytes: u32, hasSymbols: bool): void {
   const bytes = min(decodedBytes, RESERVED_BYTES_MAX);
-  reserve(labels, 0, bytes);
-  reserve(ids, 0, bytes >> 2);
-  reserve(times, 0, bytes >> 1);
-  reserve(values, 0, bytes >> 1);
-  reserve(startAges, 0, bytes >> 2);
+  reserveAhead(labels, hasSymbols ? min(bytes << 3, RESERVED_BYTES_MAX) : bytes);
+  reserveAhead(ids, bytes >> 2);
+  reserveAhead(times, bytes >> 1);
+  reserveAhead(values, bytes >> 1);
+  reserveAhead(startAges, bytes >> 2);
 }
 
 /** Writes the ends of the last row. */
