@@ -62,6 +62,7 @@ import { smallDay } from "./programs/small-day.ts";
 import { soaks } from "./programs/soak.ts";
 import { start } from "./programs/start.ts";
 import { storeGateway } from "./programs/store-gateway.ts";
+import { tightCuts } from "./programs/tight-cuts.ts";
 import { writeLatencyUnderQuery } from "./programs/write-latency.ts";
 import { MUNINN, PEERS } from "./servers/kinds.ts";
 import { Server } from "./servers/server.ts";
@@ -81,6 +82,7 @@ const PROGRAMS = [
   memory,
   idleTenants,
   smallDay,
+  tightCuts,
   pushBodies,
   outage,
   ...soaks,

@@ -35,6 +35,7 @@ const ROWS: Readonly<Record<string, readonly string[]>> = {
   "soak-2048": ["soak-2048-memory"],
   "push-bodies": ["push-bodies-memory", "push-bodies-other"],
   outage: ["outage-lost"],
+  "tight-cuts": ["tight-ordinary", "tight-long", "tight-many", "tight-churn", "tight-tenants"],
   restart: ["restart"],
   "query-24h": ["query-24h-cpu", "query-24h-p50"],
   "write-latency-under-query": ["push-p99", "push-p99-under-query"],
