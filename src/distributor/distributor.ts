@@ -13,7 +13,6 @@ import { countExtras, countIntake, countRejected } from "./accounting.ts";
 import { type Admission, Inflight } from "./admission.ts";
 import { Decoder, type DecoderDependencies } from "./decoder.ts";
 import type { ExtrasStore } from "./extras-store.ts";
-import { Gathering, hasRoomForGroups } from "./gathering.ts";
 import { HaDedup, type Replica } from "./ha-dedup.ts";
 import { gapRows } from "./ha-tracker/gap-rows.ts";
 import type { RowGroup } from "./ha-tracker/judge-rows.ts";
@@ -26,6 +25,7 @@ import {
   newDistributorMetrics,
 } from "./metrics.ts";
 import type { DistributorOptions, InstanceLimits } from "./options.ts";
+import { hasRoomForGroups, PushBatcher } from "./push-batcher.ts";
 import { NO_EXTRAS, storeExtras } from "./push-extras.ts";
 import { PushMemory, type PushMemoryDependencies } from "./push-memory.ts";
 import { invalid, type PushOutcome, type Refuse, STORED } from "./push-outcome.ts";
@@ -90,7 +90,7 @@ export class Distributor {
   readonly #deps: DistributorDependencies;
   readonly #metrics: DistributorMetrics;
   readonly #decoder: Decoder;
-  readonly #gathering: Gathering;
+  readonly #batcher: PushBatcher;
   readonly #haDedup: HaDedup;
   readonly #rateLimits: RateLimits;
   readonly #tenants = new Tenants();
@@ -105,7 +105,7 @@ export class Distributor {
     this.memory = new PushMemory(deps);
     this.#inflight = new Inflight(deps.memory?.limitBytes);
     this.#decoder = new Decoder(options, deps, this.memory.quickBytesMax);
-    this.#gathering = new Gathering(deps.clock);
+    this.#batcher = new PushBatcher(deps.clock);
     this.#haDedup = new HaDedup(deps.ha, this.#decoder.kernel, deps.clock);
     this.#rateLimits = new RateLimits(deps, this.#refuse, TICK_MS);
     this.#metrics = newDistributorMetrics(deps.registry, () => this.status());
@@ -180,8 +180,8 @@ export class Distributor {
     try {
       const { instanceLimits, ingesterLimits = instanceLimits } = this.#deps;
       const hasRoom = hasRoomForGroups(instanceLimits()) && hasRoomForGroups(ingesterLimits());
-      const gathered = hasRoom && connection && this.#gathering.enter(connection, body.length);
-      if (gathered) await gathered;
+      const batched = hasRoom && connection && this.#batcher.enter(connection, body.length);
+      if (batched) await batched;
       const decode = (memoryBytes: number): PushOutcome | Promise<PushOutcome> =>
         this.#decoder.decode({ tenant, body, format, memoryBytes }, state, (push) =>
           this.#decoded(push, state, context),

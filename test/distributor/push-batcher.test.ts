@@ -3,8 +3,8 @@ import { test } from "node:test";
 import { Registry } from "prom-client";
 import { defaultConfig } from "../../src/config/defaults.ts";
 import { Distributor } from "../../src/distributor/distributor.ts";
-import { Gathering } from "../../src/distributor/gathering.ts";
 import { DISTRIBUTOR_DEFAULTS } from "../../src/distributor/options.ts";
+import { PushBatcher } from "../../src/distributor/push-batcher.ts";
 import { alive, grow, NOW_MS, viewOf } from "../ring/fixture.ts";
 import { namedSeries, writeBody } from "../testkit/remote-write.ts";
 import { TestClock } from "../testkit/test-clock.ts";
@@ -18,14 +18,14 @@ type Arrival = readonly [atMs: number, connection: number, sizeBytes?: number];
 /** When each push goes on. Connections 0 to 99 have sent a second earlier. */
 async function departures(arrivals: readonly Arrival[]): Promise<number[]> {
   const clock = new TestClock();
-  const gathering = new Gathering(clock);
+  const batcher = new PushBatcher(clock);
   const connections = Array.from({ length: 100 }, () => ({}));
-  for (const one of connections) assert.equal(gathering.enter(one, 1), undefined);
+  for (const one of connections) assert.equal(batcher.enter(one, 1), undefined);
   await clock.advance(1000);
   const startMs = clock.monotonicMs();
   const left: [index: number, atMs: number][] = [];
   const push = async (index: number, connection: number, sizeBytes: number): Promise<void> => {
-    await gathering.enter(connections[connection] ?? {}, sizeBytes);
+    await batcher.enter(connections[connection] ?? {}, sizeBytes);
     left.push([index, clock.monotonicMs() - startMs]);
   };
   for (const [index, [atMs, connection, sizeBytes = 100]] of arrivals.entries()) {
@@ -58,13 +58,13 @@ test("lone pushes do not wait", async () => {
 
 test("a sender that waits for each response behind a rotating pool of connections regains its speed", async () => {
   const clock = new TestClock();
-  const gathering = new Gathering(clock);
+  const batcher = new PushBatcher(clock);
   const pool = Array.from({ length: 40 }, () => ({}));
-  for (const one of pool) assert.equal(gathering.enter(one, 1), undefined);
+  for (const one of pool) assert.equal(batcher.enter(one, 1), undefined);
   await clock.advance(1000);
   const [startMs, waitedAtMs] = [clock.monotonicMs(), [] as number[]];
   for (let count = 0; clock.monotonicMs() < startMs + 20_000; count++) {
-    const waits = gathering.enter(pool[count % pool.length] as object, 100) !== undefined;
+    const waits = batcher.enter(pool[count % pool.length] as object, 100) !== undefined;
     if (waits) waitedAtMs.push(clock.monotonicMs() - startMs);
     await clock.advance(waits ? 20 : 2);
   }
@@ -87,7 +87,7 @@ test("a new connection, a large body or many bodies end the wait", async () => {
   assert.deepEqual(await departures(burst), [...new Array<number>(33).fill(0), 18]);
 });
 
-test("gathered pushes share their calls to ingesters, and each gets its own verdict", async (t) => {
+test("batched pushes share their calls to ingesters, and each gets its own verdict", async (t) => {
   await using cluster = new RealReplicas({ outOfOrderTimeWindowMs: 0 });
   const instances = grow({ count: 3, tokenCount: 8 });
   await cluster.setRing(viewOf(alive(...instances)));

@@ -22,7 +22,7 @@ export function hasRoomForGroups(limits: InstanceLimits): boolean {
   return (requests || Infinity) >= 128 && (bytes || Infinity) >= 8 * 2 ** 20;
 }
 
-export class Gathering {
+export class PushBatcher {
   readonly #clock: Clock;
   readonly #lastMsOf = new WeakMap<object, number>();
   #lastMs = -Infinity;
