@@ -34,6 +34,7 @@ import { frontend } from "./programs/frontend.ts";
 import { frontendHop } from "./programs/frontend-hop.ts";
 import { gossipConvergence } from "./programs/gossip-convergence.ts";
 import { histogramIngest, histogramQuery } from "./programs/histograms.ts";
+import { HOSTILE_READS } from "./programs/hostile-reads.ts";
 import { importBlock } from "./programs/import.ts";
 import { ingest } from "./programs/ingest.ts";
 import { isolation, tenantIsolation } from "./programs/isolation.ts";
@@ -85,6 +86,7 @@ const PROGRAMS = [
   tightCuts,
   pushBodies,
   outage,
+  ...HOSTILE_READS,
   ...soaks,
   restart,
   query24h,

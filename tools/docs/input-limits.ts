@@ -1,4 +1,6 @@
 /** docs/reference/input-limits.md. A figure comes from its constant or its option, so that the page cannot drift from the code. */
+import { OPEN_REQUESTS_SHARE } from "../../src/api/open-requests.ts";
+import { READ_REQUEST_BYTES_MAX } from "../../src/api/read-routes.ts";
 import { must } from "../../src/base/assert.ts";
 import { SETTINGS_FILE, YAML_DEPTH_MAX } from "../../src/base/yaml-tokens.ts";
 import { META_BYTES_MAX as UPLOAD_META_BYTES_MAX } from "../../src/compactor/upload/routes.ts";
@@ -10,10 +12,19 @@ import { CLUSTERS_MAX } from "../../src/distributor/ha-tracker/options.ts";
 import { ZSTD_FRAMES_MAX } from "../../src/distributor/otlp/decompress.ts";
 import { HELD_BYTES_MAX } from "../../src/distributor/otlp/deltas/request-deltas.ts";
 import { FORM_SHARE, PUSH_SHARE } from "../../src/distributor/push-memory.ts";
-import { HEADER_BYTES_MAX, HEADERS_MAX } from "../../src/http/options.ts";
+import { HEADER_BYTES_MAX, HEADERS_MAX, HTTP_DEFAULTS } from "../../src/http/options.ts";
+import { PARAMETER_LENGTH_MAX, PARAMETERS_MAX } from "../../src/http/parameters.ts";
+import { REGEX_SIZE_MAX } from "../../src/model/compiled-matcher.ts";
+import { MATCHERS_MAX, PATTERNS_SIZE_MAX } from "../../src/model/matcher-limits.ts";
+import { SUBQUERY_STEPS_MAX } from "../../src/promql/plan/memory.ts";
+import {
+  DEPTH_MAX as QUERY_DEPTH_MAX,
+  PARTS_MAX as QUERY_PARTS_MAX,
+} from "../../src/promql/syntax/nesting.ts";
 import { PARTS_MAX, VALUE_DEPTH_MAX } from "../../src/wire/otlp/attributes.ts";
 import { DEPTH_MAX as JSON_DEPTH_MAX } from "../../src/wire/otlp/json.ts";
 import { ITEM_BYTES_MAX } from "../../src/wire/otlp/request.ts";
+import { READ_QUERIES_MAX } from "../../src/wire/remote-read.ts";
 
 type Row = readonly [input: string, limit: string, setting: string, beyond: string];
 
@@ -105,7 +116,55 @@ const WRITES: readonly Row[] = [
   fixed("`meta.json` of a block upload", size(UPLOAD_META_BYTES_MAX), "413"),
 ];
 
-const READS: readonly Row[] = [];
+const READS: readonly Row[] = [
+  fixed("Body of a read, admin or page request", size(HTTP_DEFAULTS.bodySizeMaxBytes), "413"),
+  fixed("Parameters of a URL or form, each `match[]` included", count(PARAMETERS_MAX), "400"),
+  fixed("Parts of a multipart form", "1,000", "400"),
+  fixed("Values of one parameter together, except `query`", size(PARAMETER_LENGTH_MAX), "400"),
+  configured("Query text", "limits.max_query_expression_size_bytes", "400"),
+  fixed("Nesting of a query", count(QUERY_DEPTH_MAX), "400"),
+  fixed("Operators, operands and arguments of a query", count(QUERY_PARTS_MAX), "400"),
+  fixed(
+    "Matchers of a selector, or of all `match[]` or remote read queries",
+    count(MATCHERS_MAX),
+    "400",
+  ),
+  fixed(
+    "Regular expressions of a query or selector, expanded; lists of literals are free",
+    `${count(REGEX_SIZE_MAX)} instructions`,
+    "400",
+  ),
+  fixed(
+    "Those of all `match[]` or remote read queries",
+    `${count(PATTERNS_SIZE_MAX)} instructions`,
+    "400",
+  ),
+  fixed("Steps of a range query", "11,000", "400"),
+  fixed("Steps of nested subqueries together", count(SUBQUERY_STEPS_MAX), "422"),
+  configured("Samples that a query holds at once", "querier.max_samples", "422"),
+  configured(
+    "Chunks that a query reads for one day",
+    "limits.max_fetched_chunk_bytes_per_query",
+    "422",
+  ),
+  configured("Exemplars of a response", "limits.max_fetched_exemplars_per_query", "422"),
+  configured("Time of a query", "querier.timeout", "503"),
+  configured("Tenants of a request", "tenant_federation.max_tenants", "400"),
+  fixed("`replicaLabels[]`", "100", "400"),
+  configured(
+    "`label_names[]`",
+    "limits.label_values_max_cardinality_label_names_per_request",
+    "400",
+  ),
+  fixed("`limit` of `cardinality/…`; of `status/tsdb`", "500; 10,000", "400"),
+  fixed("Remote read request, decompressed", size(READ_REQUEST_BYTES_MAX), "400"),
+  fixed("Queries of a remote read request", count(READ_QUERIES_MAX), "400"),
+  fixed(
+    "Open read requests with their text",
+    `1/${1 / OPEN_REQUESTS_SHARE} of the memory`,
+    "429 for the tenants with most",
+  ),
+];
 
 const RULES_AND_TOOLS: readonly Row[] = [];
 
