@@ -56,6 +56,7 @@ import { replication } from "./programs/replication.ts";
 import { restart } from "./programs/restart.ts";
 import { ringLookup } from "./programs/ring-lookup.ts";
 import { ruleGroups } from "./programs/rule-groups.ts";
+import { ruleMemory } from "./programs/rule-memory.ts";
 import { rules } from "./programs/rules.ts";
 import { senders } from "./programs/senders.ts";
 import { shards } from "./programs/shards.ts";
@@ -88,6 +89,7 @@ const PROGRAMS = [
   outage,
   ...HOSTILE_READS,
   ...soaks,
+  ruleMemory,
   restart,
   query24h,
   queries,

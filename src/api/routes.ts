@@ -61,7 +61,7 @@ export function registerQueryRoutes(
     federateRoute(parts, options),
     ...cardinalityRoutes(unrecorded),
     ...statisticsRoutes(parts),
-    ...rulesRoutes(dependencies.rules),
+    ...rulesRoutes(dependencies.rules, dependencies.turns),
     ...emptyRoutes(),
   ];
   registerApiRoutes(app, options, routes, dependencies);

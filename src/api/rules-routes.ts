@@ -1,5 +1,8 @@
 /** `/api/v1/rules`, `alerts` and `alertmanagers`: the running state of the rulers. */
+import { jsonParts } from "../base/json-parts.ts";
 import { compareText } from "../base/text-order.ts";
+import type { Turns } from "../base/turns.ts";
+import { finish } from "../base/work.ts";
 import { compileMatcher } from "../model/compiled-matcher.ts";
 import { quoteGo } from "../promql/syntax/go-text.ts";
 import { badData, invalidParameter } from "../query/errors.ts";
@@ -24,7 +27,11 @@ const ALERTS: RuleFilter = {
   excludeAlerts: false,
 };
 
-export function rulesRoutes(service: RulesService): readonly ApiRoute[] {
+export function rulesRoutes(service: RulesService, turns: Turns | undefined): readonly ApiRoute[] {
+  const json = async ({ tenant, signal }: Call, data: object, path: readonly string[]) => {
+    const work = jsonParts(data, path);
+    return turns ? await turns.withShare(tenant, signal, (share) => share.run(work)) : finish(work);
+  };
   const list = async ({ tenant, signal }: Call, filter: RuleFilter) => {
     const listed: Listed[] = [];
     const warnings = new Set<string>();
@@ -51,12 +58,15 @@ export function rulesRoutes(service: RulesService): readonly ApiRoute[] {
     const next = rest[limit]?.place;
     const groups = rest.slice(0, limit).map(({ group }) => group);
     const groupNextToken = next && Buffer.from(JSON.stringify(next)).toString("base64url");
-    return success(JSON.stringify({ groups, groupNextToken }), notes);
+    return success(
+      await json(call, { groups, groupNextToken }, ["groups", "rules", "alerts"]),
+      notes,
+    );
   };
   const alerts = async (call: Call) => {
     const { listed, notes } = await list(call, ALERTS);
     const all = listed.flatMap(({ group }) => group.rules.flatMap((rule) => rule.alerts ?? []));
-    return success(JSON.stringify({ alerts: all }), notes);
+    return success(await json(call, { alerts: all }, ["alerts"]), notes);
   };
   const alertmanagers = async ({ tenant }: Call) => {
     const found = await Promise.all(tenantsOf(tenant).map((one) => service.alertmanagers(one)));

@@ -46,6 +46,7 @@ export const backfillModule: Module<Parts> = moduleOf<Parts>()(
       queries: recordedRuleQueries(parts.querier.querier, parts.metricUsage, limits),
       limits,
       clock: machine.clock,
+      memory: machine.memory,
       random: machine.random,
       files: machine.fileSystem,
       logger: machine.logger.child({ component: "ruler" }),

@@ -110,7 +110,11 @@ export const rulerModules: readonly Module<Parts>[] = [
         const files = machine.fileSystem;
         const record = new MountRecord(local.directory, config.dataDir, { files, logger });
         return {
-          part: new LocalRules(local.directory, files, limits, ruleParser, { logger, record }),
+          part: new LocalRules(local.directory, files, limits, ruleParser, {
+            logger,
+            record,
+            memory: machine.memory,
+          }),
         };
       }
       const storage = ruleBucketOptions(config);
@@ -118,7 +122,12 @@ export const rulerModules: readonly Module<Parts>[] = [
       const counted = bucket.instrumented(opened.bucket, "ruler-storage");
       // Another installation's rules must not run here.
       const rules = isDeepStrictEqual(storage, config.storage) ? bucket.gated(counted) : counted;
-      const part = new BucketRules(rules, machine.clock, NAME_BYTES_MAX[storage.backend]);
+      const part = new BucketRules(
+        rules,
+        machine.clock,
+        NAME_BYTES_MAX[storage.backend],
+        machine.memory,
+      );
       const check = new RuleStorageCheck(context, parts, counted);
       const stop = (): Promise<void> => {
         check.stop();
@@ -149,7 +158,7 @@ export const rulerModules: readonly Module<Parts>[] = [
     ({ config, explicit, machine, registry }, parts) => {
       const { limits, cluster, rings, rpc } = parts;
       const { clock } = parts.rulerRing;
-      const { fileSystem, random, network: dns } = machine;
+      const { fileSystem, random, network: dns, memory } = machine;
       const logger = machine.logger.child({ component: "ruler" });
       const options = rulerOptions(config, machine.hostName);
       const metrics = new TenantMetrics(registry);
@@ -171,10 +180,11 @@ export const rulerModules: readonly Module<Parts>[] = [
         bucket: parts.bucket.bucketFor("ruler"),
         clock,
         logger,
+        memory,
         onFailure: () => metrics.stateFailures.inc(),
       });
       const http = machine.httpPoster ?? new UndiciPoster();
-      const notifierParts = { clock, random, logger, dns, http, fileSystem, registry };
+      const notifierParts = { clock, random, logger, dns, http, fileSystem, registry, memory };
       const notifier = new AlertNotifier(notifierOptions(config, limits, explicit), {
         ...notifierParts,
         environment: machine.environment,
@@ -195,6 +205,7 @@ export const rulerModules: readonly Module<Parts>[] = [
         clock,
         logger,
         metrics,
+        memory,
         registry,
         liveRulers: () => (isShared ? ring.live.map(({ instance }) => instance.id) : alone()),
         progressOf: async (id, tenant) =>
@@ -254,13 +265,12 @@ const rulerApiModule: Module<Parts> = module(
       federationEnabled: isRuleFederationOn(config),
       sourceTenantsMax: config.tenantFederation.maxTenants,
     };
-    const onChange = (tenant: string): Promise<void> => rulers.sync(tenant);
     const api = new ConfigApi(options, {
       source,
       parser: parts.ruleParser,
       limits,
       deletedTenants,
-      onChange,
+      onChange: (tenant, changed) => rulers.sync(tenant, changed),
       beforeChange: () => parts.bucketGate.mustAcceptChanges(),
     });
     parts.rpc.serve([rulerConfigRoute(api)]);
@@ -268,12 +278,17 @@ const rulerApiModule: Module<Parts> = module(
       registerRulerAdminRoutes(app, api, gate.hook);
       if (options.enableApi) registerConfigRoutes(app, prometheusPrefix, api, gate.hook);
       if ("queryApi" in parts) return;
-      registerApiRoutes(app, { ...querierOptions(config), prometheusPrefix }, rulesRoutes(rulers), {
-        ...machine,
-        overview: { active: new ActiveQueries(machine), history: new QueryHistory() },
-        metrics: queryApiMetrics(registry),
-        onRequest: [gate.hook, app.requireTenant],
-      });
+      registerApiRoutes(
+        app,
+        { ...querierOptions(config), prometheusPrefix },
+        rulesRoutes(rulers, machine.turns),
+        {
+          ...machine,
+          overview: { active: new ActiveQueries(machine), history: new QueryHistory() },
+          metrics: queryApiMetrics(registry),
+          onRequest: [gate.hook, app.requireTenant],
+        },
+      );
     });
     return { part: undefined };
   },

@@ -11,7 +11,8 @@ export interface FileSystem {
   stat(path: string): Promise<FileStat>;
   /** "read": must exist. "write": creates if missing, keeps what is there. */
   open(path: string, mode: "read" | "write", options?: OpenOptions): Promise<FileHandle>;
-  readFile(path: string): Promise<Uint8Array>;
+  /** EFBIG if it has more than `sizeMaxBytes`, also as a pipe or device. */
+  readFile(path: string, sizeMaxBytes?: number): Promise<Uint8Array>;
   /** Writes to a temporary name beside it, syncs, renames, syncs the folder: all or nothing. */
   writeFileAtomic(path: string, bytes: Uint8Array): Promise<void>;
   rename(from: string, to: string): Promise<void>;
@@ -73,4 +74,9 @@ export interface VolumeFiles {
   readonly constantFile: string;
   /** A file that the process overwrites in place with every write to the directory. */
   readonly changingFile: string;
+}
+
+export function fileTooLarge(path: string, sizeMaxBytes: number): Error {
+  const message = `the file ${path} is larger than ${sizeMaxBytes} bytes`;
+  return Object.assign(new Error(message), { code: "EFBIG" });
 }

@@ -1,5 +1,8 @@
 /** The bytes of a configuration file as text, and the invisible characters that editors leave in it. */
 
+/** Of a file that a flag names. */
+export const NAMED_FILE_BYTES_MAX: number = 16 << 20;
+
 /** UTF-8, or UTF-16 after a byte order mark, as Windows PowerShell writes it. */
 export function decodeText(bytes: Uint8Array): string {
   const mark = ((bytes[0] ?? 0) << 8) | (bytes[1] ?? 0);

@@ -7,7 +7,7 @@ import { mapConcurrently } from "../base/map-concurrently.ts";
 import type { Bucket } from "../objstore/bucket.ts";
 import { TOMBSTONES_FILE } from "../tsdb/block/block-files.ts";
 import type { BlockMeta } from "../tsdb/block/block-meta.ts";
-import { parseBlockMeta } from "../tsdb/block/block-meta-json.ts";
+import { META_MAX_BYTES, parseBlockMeta } from "../tsdb/block/block-meta-json.ts";
 import { isLossless } from "../tsdb/block/lossless.ts";
 import { type ListedBlock, listTenant, type TenantListing } from "./block-listing.ts";
 import { hintedShippedUntilMs, OUT_OF_ORDER_HINT } from "./block-source.ts";
@@ -44,7 +44,6 @@ import { readUploadEnds } from "./upload-ends-store.ts";
 /** Requests at the same time. */
 const REQUESTS_MAX = 32;
 /** A block of a year names some thousand sources. */
-const META_MAX_BYTES = 16 * 1024 * 1024;
 
 export interface BuiltBucketIndex extends Omit<TenantListing, "blocks"> {
   readonly index: BucketIndex;

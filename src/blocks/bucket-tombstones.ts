@@ -10,8 +10,8 @@ import { blockFile } from "./layout.ts";
 
 /** Magic number, version and checksum: Prometheus writes such a file into every block. */
 const EMPTY = formatTombstones(new Map());
-/** About four million deleted ranges. */
 const MAX_BYTES = 64 * 1024 * 1024;
+export const TOMBSTONE_RANGES_MAX = 5_000_000;
 
 /** Undefined: there is no file, or it deletes nothing. One of that size is read, since it may be a longer one that was truncated. */
 async function tombstonesVersion(
@@ -80,6 +80,6 @@ export async function readTombstones(
     throw new CorruptionError(message, { file, offsetBytes: 0 });
   });
   if (bytes === undefined) return undefined;
-  const tombstones = parseTombstones(bytes, file);
+  const tombstones = parseTombstones(bytes, file, TOMBSTONE_RANGES_MAX);
   return tombstones.size === 0 ? undefined : { tombstones, sizeBytes: bytes.length };
 }

@@ -1,5 +1,7 @@
 /** deletion-mark.json: Mimir's keys, and a `muninn` section that says what the mark rests on (docs/internals/formats/replacements.md). */
+
 import * as z from "zod";
+import { listOf, parseBoundedJson } from "../base/bounded-json.ts";
 import { OpError } from "../base/errors.ts";
 import type { Bucket } from "../objstore/bucket.ts";
 import type { AppliedEdits, Contents } from "../tsdb/block/block-meta.ts";
@@ -55,7 +57,7 @@ const expirationSchema = z
 const causeSchema = z.discriminatedUnion("reason", [
   z.object({
     reason: z.literal("replaced"),
-    successors: z.array(z.string()),
+    successors: listOf(z.string()),
     edits: editsSchema,
     contents: z.record(z.string(), z.string()).exactOptional(),
     expiration: expirationSchema.exactOptional(),
@@ -99,7 +101,7 @@ export function encodeDeletionMark(
 export function decodeDeletionMark(ulid: string, bytes: Uint8Array): DeletionMark | undefined {
   let value: unknown;
   try {
-    value = JSON.parse(new TextDecoder().decode(bytes));
+    value = parseBoundedJson(bytes);
   } catch {
     return undefined;
   }

@@ -1,14 +1,13 @@
 /** A block as it lies in the bucket: what is read of it comes by ranges. */
+
 import { CorruptionError, OpError } from "../base/errors.ts";
 import type { Bucket } from "../objstore/bucket.ts";
 import { objectSource } from "../objstore/object-source.ts";
 import { Block } from "../tsdb/block/block.ts";
-import { parseBlockMeta } from "../tsdb/block/block-meta-json.ts";
+import { META_MAX_BYTES, parseBlockMeta } from "../tsdb/block/block-meta-json.ts";
 import { foldersWithBlock, listBlockFiles } from "./block-listing.ts";
 import { readTombstones } from "./bucket-tombstones.ts";
 import { blockFile, CHUNKS_DIRECTORY, INDEX_FILE, isDataFile, META_FILE } from "./layout.ts";
-
-const META_MAX_BYTES = 16 << 20;
 
 export async function openRemoteBlock(
   bucket: Bucket,

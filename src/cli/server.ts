@@ -1,5 +1,5 @@
 /** `muninn [flags]`: loads the configuration, and prints what was asked for or runs the server. */
-import { decodeText } from "../base/file-text.ts";
+import { decodeText, NAMED_FILE_BYTES_MAX } from "../base/file-text.ts";
 import { helpText } from "../config/help.ts";
 import { type Loaded, loadConfig } from "../config/load.ts";
 import { protectMemberPorts } from "../config/member-ports.ts";
@@ -11,7 +11,7 @@ import { versionText } from "./version.ts";
 export async function runWithFlags(argv: readonly string[]): Promise<void> {
   const fileSystem = new NodeFileSystem();
   const readFile = async (path: string): Promise<string> =>
-    decodeText(await fileSystem.readFile(path));
+    decodeText(await fileSystem.readFile(path, NAMED_FILE_BYTES_MAX));
   const loaded = await loadConfig({
     argv,
     readFile,

@@ -15,7 +15,7 @@ import type { Share } from "../base/work.ts";
 import type { Limits, LimitsSource } from "../model/limits.ts";
 import { toldNotes } from "../promql/engine/annotations.ts";
 import { isApproximateNote } from "../promql/engine/approximate.ts";
-import { type PackedVector, unpackVector } from "../promql/engine/result-vector.ts";
+import { type PackedVector, unpackedBytes, unpackVector } from "../promql/engine/result-vector.ts";
 import type { QueryAnswer as WorkerResult } from "../promql/engine/worker.ts";
 import type { SelectorPlan } from "../promql/plan/reads.ts";
 import { QueryDeadline } from "../query/deadline.ts";
@@ -125,7 +125,16 @@ export class Querier implements QueryService, VectorService {
 
   async vector(
     tenant: string,
-    { query, timeMs, lookbackMs, replicaLabels, hidden, nowMs, owner = tenant }: VectorRequest,
+    {
+      query,
+      timeMs,
+      lookbackMs,
+      replicaLabels,
+      hidden,
+      nowMs,
+      checkSize,
+      owner = tenant,
+    }: VectorRequest,
     signal: AbortSignal,
     stats: QueryStats = newQueryStats(),
   ): Promise<VectorResult> {
@@ -150,6 +159,7 @@ export class Querier implements QueryService, VectorService {
         mayLackSamples = false,
       } = await this.#execute(caller, planned, deadline, stats);
       assert(vector !== undefined, "a typed job returns a vector");
+      checkSize?.(unpackedBytes(vector), vector.values.length);
       const share = turns.shareOf(caller.turn, deadline.signal);
       return {
         samples: await share.run(unpackVector(vector)),

@@ -15,6 +15,8 @@ export interface VectorRequest {
   readonly replicaLabels?: readonly string[];
   /** Whose share of threads and memory it uses, if not that of the tenant that it reads. */
   readonly owner?: string;
+  /** Is told about what the result will take, before it is unpacked. It may throw. */
+  readonly checkSize?: ((bytes: number, series: number) => void) | undefined;
   readonly hidden?: HiddenSamples | undefined;
 }
 

@@ -3,11 +3,17 @@ import type { Alertmanagers, GroupStatus, RuleFilter } from "../query/rules-serv
 
 export interface RulerClient {
   status(tenant: string, request: StatusRequest, signal: AbortSignal): Promise<StatusResponse>;
-  /** Reads the tenant's groups from storage now. */
-  sync(tenant: string): Promise<void>;
+  /** Reads the tenant's groups from storage now: all, or those that have changed. */
+  sync(tenant: string, changed?: RuleScope): Promise<void>;
   alertmanagers(tenant: string): Promise<Alertmanagers>;
   /** Of the tenant's groups that this ruler evaluates and has restored. */
   progress(tenant: string): Promise<readonly GroupProgress[]>;
+}
+
+/** A namespace, or one group of it. */
+export interface RuleScope {
+  readonly namespace: string;
+  readonly name?: string | undefined;
 }
 
 export interface GroupProgress {

@@ -7,7 +7,7 @@ import type {
   RuleGroups,
   RulesService,
 } from "../query/rules-service.ts";
-import type { RulerClient, StatusResponse } from "../rpc/ruler.ts";
+import type { RulerClient, RuleScope, StatusResponse } from "../rpc/ruler.ts";
 import { ranked } from "./ruler-ring.ts";
 import { nameIdOf } from "./store/source.ts";
 
@@ -81,9 +81,9 @@ export class AllRulers implements RulesService {
   }
 
   /** Tells every ruler that the tenant's groups have changed. One that misses it finds out at its next poll. */
-  async sync(tenant: string): Promise<void> {
+  async sync(tenant: string, changed?: RuleScope): Promise<void> {
     await Promise.allSettled(
-      Array.from(this.#deps.clients().values(), (client) => client.sync(tenant)),
+      Array.from(this.#deps.clients().values(), (client) => client.sync(tenant, changed)),
     );
   }
 }

@@ -1,7 +1,9 @@
 /** Sends a group's alerts, and repeats the firing ones so that they do not expire in Alertmanager during a wait or a slow query. */
+import { pushAll } from "../base/arrays.ts";
 import type { Clock, Timer } from "../base/clock.ts";
 import type { GroupEvaluator } from "./eval/group-evaluator.ts";
-import type { Notifier } from "./notify/types.ts";
+import { pacer } from "./eval/pace.ts";
+import type { Notification, Notifier } from "./notify/types.ts";
 import { Outbox, type OutboxOptions } from "./outbox.ts";
 import type { PauseWatch } from "./pause-watch.ts";
 
@@ -15,12 +17,16 @@ interface Dependencies {
 
 /** A repeat comes this long after the evaluation that would have sent the alerts. */
 const REPEAT_DELAY_MS = 5_000;
+/** Alerts that are encoded without a pause. */
+const SLICE_ALERTS = 256;
 
 export class Announcer {
   readonly #group: Pick<GroupEvaluator, "plan" | "rules">;
   readonly #deps: Dependencies;
   readonly #outbox: Outbox;
   readonly #withdrawn = new AbortController();
+  /** Notifications that are due, in order. `next` is the first that the notifier has not got. */
+  #due: { alerts: Notification[]; next: number } | undefined;
   #repeat: Timer | undefined;
   #isStopped = false;
 
@@ -41,10 +47,29 @@ export class Announcer {
 
   notify(kind: "all" | "firing" = "all"): void {
     if (this.#isStopped) return;
-    const { clock, notifier } = this.#deps;
-    const due = this.#outbox.takeDue(clock.nowMs(), kind);
-    if (due.length > 0) notifier.send(this.#group.plan.stored.tenant, due, this.#withdrawn.signal);
+    const due = this.#outbox.takeDue(this.#deps.clock.nowMs(), kind);
+    if (this.#due !== undefined) pushAll(this.#due.alerts, due);
+    else if (due.length > 0) void this.#send(due);
     this.repeatAfter(this.#outbox.periodMs + REPEAT_DELAY_MS);
+  }
+
+  async #send(alerts: Notification[]): Promise<void> {
+    this.#due = { alerts, next: 0 };
+    const pace = pacer(this.#deps.clock);
+    while (this.#sendNext(SLICE_ALERTS)) {
+      const paused = pace();
+      if (paused !== undefined) await paused;
+    }
+  }
+
+  /** Returns whether more are due. */
+  #sendNext(count: number): boolean {
+    const due = this.#due;
+    if (due === undefined) return false;
+    const alerts = due.alerts.slice(due.next, (due.next += count));
+    if (due.next >= due.alerts.length) this.#due = undefined;
+    this.#deps.notifier.send(this.#group.plan.stored.tenant, alerts, this.#withdrawn.signal);
+    return this.#due !== undefined;
   }
 
   repeatAfter(delayMs: number): void {
@@ -70,6 +95,7 @@ export class Announcer {
 
   stop(): void {
     this.#isStopped = true;
+    this.#sendNext(Infinity);
     this.#repeat?.cancel();
   }
 }

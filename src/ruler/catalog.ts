@@ -4,8 +4,9 @@ import { errorMessage } from "../base/errors.ts";
 import type { Logger } from "../base/logger.ts";
 import { Serial } from "../base/serial.ts";
 import type { DeletedTenants } from "../blocks/deleted-tenants.ts";
+import type { RuleScope } from "../rpc/ruler.ts";
 import type { TenantMetrics } from "./metrics.ts";
-import type { RuleSource, TenantRules } from "./store/source.ts";
+import { isInScope, type RuleProblem, type RuleSource, type TenantRules } from "./store/source.ts";
 
 export interface CatalogDependencies {
   readonly source: RuleSource;
@@ -26,6 +27,8 @@ const RETRY_MS = 5_000;
 /** Groups must not wait for ever, neither for rule storage nor on a machine that keeps stalling. */
 const OUTDATED_MAX_MS = 9_000;
 const ABSENCES_MAX = 3;
+/** For each tenant and read. The rules API has them all. */
+const LOGGED_PROBLEMS_MAX = 100;
 
 export class Catalog {
   readonly #pollIntervalMs: number;
@@ -93,17 +96,23 @@ export class Catalog {
     this.#endOutdated();
   }
 
-  /** Reads one tenant's groups now. Never rejects. Calls that are waiting share one read. */
-  refresh(tenant: string): Promise<void> {
+  /** Reads one tenant's groups now, or those of a scope. Never rejects. Calls that are waiting share one read. */
+  refresh(tenant: string, scope?: RuleScope): Promise<void> {
     const { source, onChange } = this.#deps;
+    const key = JSON.stringify([tenant, scope?.namespace, scope?.name]);
     const read =
-      this.#waiting.get(tenant) ??
+      this.#waiting.get(key) ??
       this.#read("api-change", async (signal) => {
-        this.#waiting.delete(tenant);
-        await this.#apply(tenant, await source.load(tenant, signal));
+        this.#waiting.delete(key);
+        const known = this.#tenants.get(tenant);
+        const rules =
+          known === undefined || scope === undefined
+            ? await source.load(tenant, signal)
+            : replaced(known, scope, await source.load(tenant, signal, scope));
+        await this.#apply(tenant, rules);
         onChange(tenant);
       });
-    this.#waiting.set(tenant, read);
+    this.#waiting.set(key, read);
     return read;
   }
 
@@ -220,8 +229,12 @@ export class Catalog {
     } else {
       this.#tenants.set(tenant, rules);
       this.#suspended.delete(tenant);
-      const known = new Set(before?.problems.map(({ message }) => message));
-      for (const { message } of rules.problems.filter((one) => !known.has(one.message))) {
+      // A refusal for lack of memory has other figures at each poll.
+      const keyOf = ({ namespace, name, message }: RuleProblem): string =>
+        JSON.stringify([namespace, name, message.replaceAll(/\d+ MiB/g, "")]);
+      const known = new Set(before?.problems.map(keyOf));
+      const added = rules.problems.filter((one) => !known.has(keyOf(one)));
+      for (const { message } of added.slice(0, LOGGED_PROBLEMS_MAX)) {
         logger.warn(
           { tenant, problem: message },
           "cannot load rules; their last good version stays, if there is one",
@@ -268,4 +281,11 @@ export class Catalog {
       void this.#poll(reason);
     });
   }
+}
+
+function replaced(known: TenantRules, scope: RuleScope, read: TenantRules): TenantRules {
+  return {
+    groups: known.groups.filter((one) => !isInScope(one, scope)).concat(read.groups),
+    problems: known.problems.filter((one) => !isInScope(one, scope)).concat(read.problems),
+  };
 }

@@ -7,6 +7,7 @@
  */
 import type { Clock } from "../base/clock.ts";
 import type { Logger } from "../base/logger.ts";
+import type { ProcessMemory } from "../base/process-memory.ts";
 import type { GroupProgress } from "../rpc/ruler.ts";
 import { Announcer } from "./announcer.ts";
 import { CatchUp, type CatchUpOptions } from "./catch-up.ts";
@@ -44,6 +45,7 @@ export interface RunnerDependencies {
   readonly staleSeries: StaleSeries;
   readonly notifier: Pick<Notifier, "send">;
   readonly clock: Clock;
+  readonly memory?: ProcessMemory | undefined;
   readonly logger: Logger;
   readonly metrics: TenantMetrics;
   /** Reads the stored cursors. Resolves to undefined if the bucket fails. */
@@ -104,7 +106,7 @@ export class GroupRunner {
     options: RunnerOptions,
     deps: RunnerDependencies,
   ) {
-    const { io, clock } = deps;
+    const { io, clock, memory } = deps;
     this.#plan = plan;
     this.#deps = deps;
     this.#pauses = deps.pauses.check();
@@ -113,6 +115,7 @@ export class GroupRunner {
     this.evaluator = new GroupEvaluator(plan, {
       io,
       clock,
+      memory,
       options,
       onRule: (state, failure) => this.#report.onRule(state, failure),
       onMissed: (timeMs) => this.#report.onRuleMissed(timeMs),
@@ -151,6 +154,7 @@ export class GroupRunner {
   stop(): Promise<void> {
     this.#stopped.abort();
     this.#announcer.stop();
+    this.#provisional.close();
     return this.ended;
   }
 

@@ -3,9 +3,9 @@
  * reads the cursor first, so its alerts are at least as new as the time from which it resumes.
  */
 import type { Clock } from "../base/clock.ts";
-import { alertsOf, listOf, samplesOf } from "./eval/alerts.ts";
+import { alertsOf, listOf } from "./eval/alerts.ts";
 import type { GroupEvaluator } from "./eval/group-evaluator.ts";
-import { predecessors, type RuleState, seriesOf } from "./eval/rule-state.ts";
+import { predecessors, type RuleState } from "./eval/rule-state.ts";
 import { evaluationTimeMs, type GroupPlan, LOOKBACK_MS } from "./plan.ts";
 import {
   type AlertState,
@@ -21,7 +21,7 @@ export interface Found {
   readonly alerts: StoredAlerts | undefined;
 }
 
-type Group = Pick<GroupEvaluator, "plan" | "rules">;
+type Group = Pick<GroupEvaluator, "plan" | "rules" | "recount">;
 
 /** Unchanged alerts are stored this often, to refresh their values and annotations. */
 const REWRITE_MS = 5 * 60_000;
@@ -108,6 +108,7 @@ export class GroupState {
       one.inherited = { sampleMs: lastMs - offsetMs, limit: cursor?.limit ?? plan.limit };
     }
     takeAlerts(rules, state, Math.max(doneMs ?? -Infinity, stateMs ?? -Infinity));
+    this.#group.recount();
     // Do not send replaced alerts before the next evaluation: some may have been resolved since.
     if (isReplaced) for (const one of rules) one.isMuted = one.rule.kind === "alert";
     this.#alertsMs = stateMs;
@@ -123,6 +124,7 @@ export class GroupState {
       return false;
     if (state.evaluatedAtMs > this.#clock.nowMs() + CLOCK_AHEAD_MS_MAX) return false;
     takeAlerts(this.#group.rules, state, state.evaluatedAtMs);
+    this.#group.recount();
     this.#alertsMs = state.evaluatedAtMs;
     this.#version = versionOf(this.#group.rules);
     return true;
@@ -203,11 +205,14 @@ export function takeAlerts(
   for (const [at, one] of states.entries()) {
     if (one.rule.kind !== "alert") continue;
     const { alerts = [], evaluatedAtMs = timeMs } = stored[at] ?? {};
-    const plain = alerts.map((alert) => ({ ...alert, expiresAtMs: undefined }));
+    const plain = alerts.map((alert) =>
+      alert.expiresAtMs === undefined ? alert : { ...alert, expiresAtMs: undefined },
+    );
     one.alerts = alertsOf(plain, one.alerts.version + 1);
     one.isMuted = alerts.length > 0 && alerts.every((alert) => alert.expiresAtMs !== undefined);
     one.alertsAtMs = one.doneMs = Math.min(timeMs, evaluatedAtMs);
-    one.series = seriesOf(samplesOf(one.alerts));
+    one.series = new Map();
+    one.writtenAlerts = one.alerts.active;
     if (state !== undefined) one.needsRestore = evaluatedAtMs === 0;
   }
 }

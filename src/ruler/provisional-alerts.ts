@@ -3,6 +3,7 @@
  * either, so these alerts start, but do not end for lack of samples. Once the group has caught up, its own alerts take over.
  */
 import type { Clock } from "../base/clock.ts";
+import type { ProcessMemory } from "../base/process-memory.ts";
 import type { VectorRequest } from "../query/vector-service.ts";
 import { type Alerts, alertsOf } from "./eval/alerts.ts";
 import { type EvaluatorDependencies, GroupEvaluator } from "./eval/group-evaluator.ts";
@@ -22,6 +23,7 @@ type Options = EvaluatorDependencies["options"] & { readonly forOutageToleranceM
 interface Dependencies {
   readonly io: RuleIo;
   readonly clock: Clock;
+  readonly memory?: ProcessMemory | undefined;
   readonly outages: Outages;
   readonly senders: Senders;
 }
@@ -68,13 +70,20 @@ export class ProvisionalAlerts {
 
   /** Forgets the copy, as when another ruler turns out to run the group. */
   drop(): void {
+    this.#copy?.close();
     this.#copy = this.#span = this.#readableSinceMs = undefined;
+  }
+
+  /** Returns the memory of the group and its copy to the account. */
+  close(): void {
+    this.#copy?.close();
+    this.#group.close();
   }
 
   /** Call when writes no longer fail. The alerts stay as they are while senders deliver their backlog. */
   pause(): void {
     this.#readableSinceMs = undefined;
-    if (this.#span === undefined) this.#copy = undefined;
+    if (this.#span === undefined) this.drop();
   }
 
   /** Call every few seconds while writes fail. Evaluates the times that are due, and returns whether there were any. */
@@ -117,14 +126,15 @@ export class ProvisionalAlerts {
   }
 
   #newCopy(): GroupEvaluator {
-    const { io, clock } = this.#deps;
+    const { io, clock, memory } = this.#deps;
     const unwritten: RuleIo = {
       query: (group, request, signal) => this.#query(group, request, signal),
       inTurn: io.inTurn.bind(io),
       write: () => Promise.resolve([]),
     };
     const options = this.#options;
-    return new GroupEvaluator(this.plan, { io: unwritten, clock, options, onRule: () => {} });
+    const deps = { io: unwritten, clock, memory, options, onRule: (): void => {} };
+    return new GroupEvaluator(this.plan, deps);
   }
 
   /** Rates fall and timestamps age when samples are refused, so a series must also be in the result from before that. */
@@ -149,6 +159,7 @@ export class ProvisionalAlerts {
 
   #begin(copy: GroupEvaluator, cursorMs: number): { fromMs: number; toMs: number } {
     for (const [at, one] of copy.rules.entries()) Object.assign(one, this.#group.rules[at]);
+    copy.recount();
     return { fromMs: cursorMs, toMs: cursorMs };
   }
 

@@ -40,6 +40,7 @@ export function ownersOf(
   shardSize: number,
 ): (groupId: string) => string | undefined {
   const shard = shardSize > 0 ? ranked(rulers, tenant).slice(0, shardSize) : rulers;
+  if (shard.length <= 1) return () => shard[0];
   return (groupId) => ranked(shard, nameIdOf(groupId))[0];
 }
 

@@ -5,9 +5,16 @@ import { errorMessage, OpError } from "../base/errors.ts";
 import { mapConcurrently } from "../base/map-concurrently.ts";
 import type { LimitsSource } from "../model/limits.ts";
 import type { Alertmanagers } from "../query/rules-service.ts";
-import type { GroupProgress, RulerClient, StatusRequest, StatusResponse } from "../rpc/ruler.ts";
+import type {
+  GroupProgress,
+  RulerClient,
+  RuleScope,
+  StatusRequest,
+  StatusResponse,
+} from "../rpc/ruler.ts";
 import { Catalog, type CatalogDependencies } from "./catalog.ts";
 import { GroupEvaluator } from "./eval/group-evaluator.ts";
+import { paced } from "./eval/pace.ts";
 import { GroupRunner, type RunnerDependencies, type RunnerOptions } from "./group-runner.ts";
 import { takeAlerts } from "./group-state.ts";
 import { Assignment, Inputs, type InputsDependencies } from "./inputs.ts";
@@ -35,7 +42,10 @@ export interface RulerOptions extends RunnerOptions {
 }
 
 export interface RulerDependencies
-  extends Pick<RunnerDependencies, "io" | "state" | "outages" | "clock" | "logger" | "metrics">,
+  extends Pick<
+      RunnerDependencies,
+      "io" | "state" | "outages" | "clock" | "memory" | "logger" | "metrics"
+    >,
     Pick<InputsDependencies, "progressOf">,
     Pick<SendersDependencies, "senderProgress">,
     Pick<CatalogDependencies, "source" | "deletedTenants"> {
@@ -51,6 +61,7 @@ export interface RulerDependencies
 }
 
 const CHECK_PERIOD_MS = 500;
+const JUST_CREATED_MS = 2_000;
 const STATE_RETRY_PERIOD_MS = 15_000;
 const CLEANUP_PERIOD_MS = 3_600_000;
 /** For so long after the start, the API waits for the rules instead of failing. */
@@ -66,6 +77,7 @@ export class Ruler implements RulerClient {
   readonly #assignments = new Map<string, Assignment>();
   /** What each tenant's runners were last planned from, compared by identity. An unchanged group keeps its object. */
   readonly #settled = new Map<string, readonly unknown[]>();
+  readonly #plans = new WeakMap<StoredGroup, GroupPlan>();
   readonly #runnerDeps: RunnerDependencies;
   /** Runners that were kept for an owner which lacked their group. That owner now runs it. */
   readonly #superseded = new WeakSet<GroupRunner>();
@@ -189,8 +201,8 @@ export class Ruler implements RulerClient {
     this.#catalog.reloadOnRequest();
   }
 
-  sync(tenant: string): Promise<void> {
-    return this.#catalog.refresh(tenant);
+  sync(tenant: string, changed?: RuleScope): Promise<void> {
+    return this.#catalog.refresh(tenant, changed);
   }
 
   alertmanagers(tenant: string): Promise<Alertmanagers> {
@@ -216,17 +228,22 @@ export class Ruler implements RulerClient {
     const skipped = new Set(known);
     const deadlineMs = this.#deps.clock.monotonicMs() + STORED_STATUS_MS;
     let unread = 0;
+    const { clock } = this.#deps;
     const groups = await mapConcurrently(selected, 16, async (stored) => {
       const { id } = stored;
       const runner = this.#runners.get(tenant)?.get(id);
       if (skipped.has(id)) return [];
       if (runner?.isRestored === true) {
-        return [{ id, status: groupStatus(runner.shown, runner, filter) }];
+        return [
+          { id, status: await paced(groupStatus(runner.shown, runner, filter), clock, signal) },
+        ];
       }
       if (known === undefined) return [];
       const { evaluator, isRead } = await this.#readStored(stored, deadlineMs, signal);
       if (!isRead) unread++;
-      return [{ id, status: groupStatus(evaluator, undefined, filter) }];
+      return [
+        { id, status: await paced(groupStatus(evaluator, undefined, filter), clock, signal) },
+      ];
     });
     const problems = (tenants.get(tenant)?.problems ?? []).map(({ message }) => message);
     if (unread > 0) problems.push(unreadWarning(unread));
@@ -247,7 +264,7 @@ export class Ruler implements RulerClient {
     const leftMs = deadlineMs - clock.monotonicMs();
     const read = leftMs > 0 ? await state.readAlerts(stored.id, signal, leftMs) : undefined;
     takeAlerts(rules, read?.state, 0);
-    return { evaluator, isRead: read !== undefined };
+    return { evaluator, isRead: read !== undefined && !read.lacksMemory };
   }
 
   #groupsOf(tenant: string): readonly StoredGroup[] {
@@ -259,7 +276,12 @@ export class Ruler implements RulerClient {
 
   #planOf(stored: StoredGroup): GroupPlan {
     const limits = this.#deps.limits.forTenant(stored.tenant);
-    return planGroup(stored, limits, this.#options.evaluationIntervalMs, this.#options.lookbackMs);
+    const known = this.#plans.get(stored);
+    if (known?.limits === limits) return known;
+    const { evaluationIntervalMs, lookbackMs } = this.#options;
+    const plan = planGroup(stored, limits, evaluationIntervalMs, lookbackMs);
+    this.#plans.set(stored, plan);
+    return plan;
   }
 
   #onRules(tenant: string | undefined): void {
@@ -364,8 +386,13 @@ export class Ruler implements RulerClient {
         }
         isUpdated ||= runner?.plan.stored !== stored;
         if (runner === undefined) {
-          progress ??= this.#noteDowntime(state.readProgress(this.#stopped.signal));
-          runner = new GroupRunner(this.#planOf(stored), progress, this.#options, this.#runnerDeps);
+          // No other ruler has run a group that was just created, so an earlier read will do.
+          const ageMs = this.#deps.clock.nowMs() - (stored.createdAtMs ?? -Infinity);
+          const read =
+            only !== undefined && Math.abs(ageMs) < JUST_CREATED_MS
+              ? this.#runnerDeps.recentProgress()
+              : (progress ??= this.#noteDowntime(state.readProgress(this.#stopped.signal)));
+          runner = new GroupRunner(this.#planOf(stored), read, this.#options, this.#runnerDeps);
         } else if (runner.plan.stored !== stored || runner.plan.limits !== own) {
           runner.update(this.#planOf(stored));
         }

@@ -1,12 +1,15 @@
 /** Marks the series of removed rules and groups stale, unless another rule has continued them. */
 import { maxOf } from "../base/arrays.ts";
 import type { Clock, Timer } from "../base/clock.ts";
+import type { ProcessMemory } from "../base/process-memory.ts";
 import { type Labels, METRIC_NAME } from "../model/labels.ts";
+import { samplesOf } from "./eval/alerts.ts";
 import { labelsKey } from "./eval/label-sets.ts";
 import { matcherText, mayWrite, namesWrittenBy } from "./eval/rule-inputs.ts";
 import { isTransient, type Point, queryOwn, type RuleIo } from "./eval/rule-io.ts";
 import type { RuleState } from "./eval/rule-state.ts";
 import type { Assignment, Inputs, PlannedRule } from "./inputs.ts";
+import { recordedBytes, textLength } from "./memory.ts";
 import type { GroupPlan } from "./plan.ts";
 import type { Rule } from "./rules/types.ts";
 import type { StoredGroup } from "./store/source.ts";
@@ -14,6 +17,7 @@ import type { StoredGroup } from "./store/source.ts";
 export interface StaleSeriesDependencies {
   readonly io: Pick<RuleIo, "query" | "write">;
   readonly clock: Clock;
+  readonly memory?: ProcessMemory | undefined;
   readonly inputs: Pick<Inputs, "progressOf">;
   readonly assignmentOf: (tenant: string) => Assignment | undefined;
   /** Called after a tenant's markers were written or given up. */
@@ -59,6 +63,7 @@ export class StaleSeries {
     // An edited rule ends its series itself, unless its marker could replace another rule's sample.
     if (successor !== undefined && heirs.length === 0) return;
     state.series = new Map();
+    state.writtenAlerts = new Map();
     // An edited rule makes up its missed evaluations, so its old series must end before them.
     const markerMs = successor === undefined ? left.markerMs : state.writtenMs + plan.intervalMs;
     this.#endAfter(0, { ...left, markerMs });
@@ -82,7 +87,10 @@ export class StaleSeries {
     const nowMs = this.#deps.clock.nowMs();
     // Do not date the marker in the past of a late group: a rule that has moved does not make up those times.
     const markerMs = Math.max(state.writtenMs + plan.intervalMs, nowMs - plan.offsetMs);
-    const series = [...state.series.values()];
+    const series = [
+      ...state.series.values(),
+      ...samplesOf(state.writtenAlerts).map((one) => one.labels),
+    ];
     return { plan, rule, series, markerMs, keptUntilMs: nowMs + keptMs, seenMs: new Map() };
   }
 
@@ -93,6 +101,9 @@ export class StaleSeries {
     if (series.length === 0 || isUseless || this.#series > SERIES_MAX) return;
     if (this.#stopped.signal.aborted) return;
     this.#series += series.length;
+    // Only the labels are left of what the rule has held.
+    const held = this.#deps.memory?.hold("alerts", plan.stored.tenant);
+    held?.set(series.reduce((sum, labels) => sum + recordedBytes(textLength(labels)), 0) / 4);
     const end = async (): Promise<void> => {
       this.#timers.delete(timer);
       try {
@@ -101,6 +112,7 @@ export class StaleSeries {
         if (isTransient(error)) this.#endAfter(RETRY_MS, left);
       }
       this.#series -= series.length;
+      held?.set(0);
       onDone(plan.stored.tenant);
     };
     const timer = clock.after(Math.min(delayMs, POLL_MS_MAX), () => void end());
@@ -117,7 +129,7 @@ export class StaleSeries {
     if (waitMs > 0) return this.#endAfter(waitMs, left);
     const continued = heirs.length > 0 ? await this.#continued(left) : undefined;
     const ended = left.series.filter((labels) => continued?.has(labelsKey(labels)) !== true);
-    const points = ended.map((labels): Point => ({ labels, value: "stale" }));
+    const points = ended.values().map((labels): Point => ({ labels, value: "stale" }));
     await this.#deps.io.write(plan.stored.tenant, points, markerMs);
   }
 

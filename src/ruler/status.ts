@@ -1,10 +1,13 @@
 /** A group's state in the form of the rules API. */
+import { type Work } from "../base/work.ts";
 import { type Expr, inputsOf } from "../promql/syntax/ast.ts";
 import { printLine } from "../promql/syntax/printer.ts";
 import { parsedQuery } from "../query/planning.ts";
 import type { AlertStatus, GroupStatus, RuleFilter, RuleStatus } from "../query/rules-service.ts";
+import type { Alerts } from "./eval/alerts.ts";
 import type { GroupEvaluator } from "./eval/group-evaluator.ts";
 import { recordOfLabels } from "./eval/label-sets.ts";
+import { ITEMS_PER_STEP } from "./eval/pace.ts";
 import type { RuleState } from "./eval/rule-state.ts";
 import type { GroupCounts } from "./metrics.ts";
 import type { GroupPlan } from "./plan.ts";
@@ -23,20 +26,24 @@ function admits(names: readonly string[], name: string): boolean {
   return names.length === 0 || names.includes(name);
 }
 
-export function groupStatus(
+export function* groupStatus(
   { plan, rules }: Pick<GroupEvaluator, "plan" | "rules">,
   runner: { readonly counts: GroupCounts; readonly wait: string | undefined } | undefined,
   filter: RuleFilter,
-): GroupStatus {
+): Work<GroupStatus> {
   const { namespace, name, group } = plan.stored;
   const { last, missed = 0 } = runner?.counts ?? {};
+  const statuses: RuleStatus[] = [];
+  for (const state of rules) {
+    const { kind, name: ruleName } = state.rule;
+    if ((filter.type !== "" && filter.type !== kind) || !admits(filter.rules, ruleName)) continue;
+    statuses.push(yield* ruleStatus(state, plan, filter, runner?.wait));
+    yield;
+  }
   return {
     name,
     file: namespace,
-    rules: rules
-      .filter(({ rule }) => filter.type === "" || filter.type === rule.kind)
-      .filter(({ rule }) => admits(filter.rules, rule.name))
-      .map((state) => ruleStatus(state, plan, filter, runner?.wait)),
+    rules: statuses,
     interval: plan.intervalMs / 1000,
     limit: plan.limit,
     lastEvaluation: timeText(last?.timeMs),
@@ -46,12 +53,12 @@ export function groupStatus(
   };
 }
 
-function ruleStatus(
+function* ruleStatus(
   { rule, last, alerts }: RuleState,
   plan: GroupPlan,
   filter: RuleFilter,
   wait: string | undefined,
-): RuleStatus {
+): Work<RuleStatus> {
   const warnings = (last?.warnings ?? []).concat(wait ?? []);
   const { text, hasSelector } = queryOf(rule, plan);
   const common = {
@@ -66,18 +73,29 @@ function ruleStatus(
     ...(hasSelector && last?.fetchedSeries === 0 && { matchesNoSeries: true as const }),
   } as const;
   if (rule.kind === "record") return { ...common, type: "recording" };
-  const active = [...alerts.active.values()];
+  const { active } = alerts;
   const idle = last === undefined ? "unknown" : "inactive";
-  const isFiring = active.some(({ firedAtMs }) => firedAtMs !== undefined);
+  const isFiring = active.values().some(({ firedAtMs }) => firedAtMs !== undefined);
   return {
-    state: isFiring ? "firing" : active.length > 0 ? "pending" : idle,
+    state: isFiring ? "firing" : active.size > 0 ? "pending" : idle,
     ...common,
     duration: rule.forMs / 1000,
     keepFiringFor: rule.keepFiringForMs / 1000,
     annotations: recordOfLabels(rule.annotations),
-    alerts: filter.excludeAlerts ? [] : active.map(alertStatus),
+    alerts: filter.excludeAlerts ? [] : yield* alertStatuses(active),
     type: "alerting",
   };
+}
+
+/** Requests share these, even while they are made, so their number does not multiply the memory. */
+const listed = new WeakMap<Alerts["active"], { rest: Iterator<StoredAlert>; all: AlertStatus[] }>();
+
+function* alertStatuses(active: Alerts["active"]): Work<readonly AlertStatus[]> {
+  const list = listed.get(active) ?? { rest: active.values(), all: [] };
+  listed.set(active, list);
+  for (let next = list.rest.next(); next.done !== true; next = list.rest.next())
+    if (list.all.push(alertStatus(next.value)) % ITEMS_PER_STEP === 0) yield;
+  return list.all;
 }
 
 function alertStatus(alert: StoredAlert): AlertStatus {

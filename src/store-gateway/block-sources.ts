@@ -29,7 +29,7 @@ import type { Bucket } from "../objstore/bucket.ts";
 import { missing } from "../objstore/errors.ts";
 import { objectSource } from "../objstore/object-source.ts";
 import type { BlockMeta } from "../tsdb/block/block-meta.ts";
-import { parseBlockMeta } from "../tsdb/block/block-meta-json.ts";
+import { META_MAX_BYTES, parseBlockMeta } from "../tsdb/block/block-meta-json.ts";
 import type { IndexToc } from "../tsdb/block/index-toc.ts";
 import type { StoreGatewayMetrics } from "./metrics.ts";
 import type { HitListener, RangeCache } from "./range-cache.ts";
@@ -62,7 +62,6 @@ export interface BucketHeader extends IndexHeader {
   useCache(): void;
 }
 
-const META_MAX_BYTES = 16 * 1024 * 1024;
 /** The table of contents is the end of the index, and in small blocks the postings offset table is near it. */
 const TAIL_BYTES = 64 * 1024;
 

@@ -1,4 +1,4 @@
-import { constants } from "node:fs";
+import { constants, createReadStream } from "node:fs";
 import {
   lstat,
   open,
@@ -20,6 +20,7 @@ import type {
   OpenOptions,
   SymbolicLinks,
 } from "../base/file-system.ts";
+import { fileTooLarge } from "../base/file-system.ts";
 import { type Descriptor, DescriptorPool } from "./descriptor-pool.ts";
 import { withPath } from "./error-path.ts";
 import { makeDirectory } from "./make-directory.ts";
@@ -101,8 +102,15 @@ export class NodeFileSystem implements FileSystem {
     return new NodeHandle(path, { use: (work) => work(file), close: () => file.close() });
   }
 
-  async readFile(path: string): Promise<Uint8Array> {
-    return await this.#pool.withSlot(() => readFile(path));
+  async readFile(path: string, sizeMaxBytes = Infinity): Promise<Uint8Array> {
+    if (sizeMaxBytes === Infinity) return await this.#pool.withSlot(() => readFile(path));
+    // A pipe has no size to ask for.
+    const parts = await this.#pool.withSlot(() =>
+      Array.fromAsync<Buffer>(createReadStream(path, { end: sizeMaxBytes })),
+    );
+    const bytes = Buffer.concat(parts);
+    if (bytes.length > sizeMaxBytes) throw fileTooLarge(path, sizeMaxBytes);
+    return bytes;
   }
 
   /** Writes to one path share a temporary file, so they take turns. */

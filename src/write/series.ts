@@ -21,9 +21,12 @@ export interface TypedSeries {
   }[];
 }
 
+/** The words of a series' id and the length of its label bytes. A plain array takes a sixth of the memory of typed ones. */
+type Identity = readonly [number, number, number, number, labelsLength: number];
+
 interface Row {
-  readonly labels: Uint8Array;
-  readonly id: Uint32Array;
+  readonly labels: Labels;
+  readonly identity: Identity;
   readonly samples: TypedSeries["samples"];
   readonly messages: readonly Uint8Array[];
 }
@@ -38,7 +41,7 @@ export class SeriesAppender {
   readonly #appender: Appender;
   readonly #ids = new SeriesIdHasher();
   readonly #tokens = new RingKeyHasher();
-  readonly #known = new WeakMap<Labels, Pick<Row, "labels" | "id">>();
+  readonly #known = new WeakMap<Labels, Identity>();
 
   constructor(appender: Appender) {
     this.#appender = appender;
@@ -57,7 +60,7 @@ export class SeriesAppender {
       for (let sizeBytes = 0; next < series.length && sizeBytes < BATCH_BYTES_MAX; next++) {
         const row = this.#rowOf(series[next] as TypedSeries);
         rows.push(row);
-        sizeBytes += ITEM_BYTES + row.labels.length;
+        sizeBytes += ITEM_BYTES + row.identity[4];
         for (const { length } of row.messages) sizeBytes += ITEM_BYTES + length;
       }
       for (const one of await this.#appender.append(this.#batchOf(tenant, rows), limits)) {
@@ -68,15 +71,28 @@ export class SeriesAppender {
   }
 
   #rowOf({ labels, samples }: TypedSeries): Row {
-    let known = this.#known.get(labels);
-    if (known === undefined) this.#known.set(labels, (known = this.#identify(labels)));
+    let identity = this.#known.get(labels);
+    if (identity === undefined) this.#known.set(labels, (identity = this.#identify(labels)));
     const messages = samples.map(({ value }) =>
       typeof value === "object" ? encodeHistogram(value) : NO_MESSAGE,
     );
-    return { labels: known.labels, id: known.id, samples, messages };
+    return { labels, identity, samples, messages };
   }
 
-  #identify(labels: Labels): Pick<Row, "labels" | "id"> {
+  #identify(labels: Labels): Identity {
+    const { length } = this.#feed(labels);
+    const [a = 0, b = 0, c = 0, d = 0] = this.#ids.take();
+    return [a, b, c, d, length];
+  }
+
+  #bytesOf(labels: Labels): Uint8Array {
+    const bytes = this.#feed(labels);
+    this.#ids.take();
+    return bytes;
+  }
+
+  /** Gives the hasher a series, and returns its label bytes. */
+  #feed(labels: Labels): Uint8Array {
     const pairs = labels.filter(({ value }) => value !== "");
     assert(pairs.length > 0, "a series has a label");
     // Two others could become equal in UTF-8, and then no block could be cut from the head.
@@ -90,8 +106,7 @@ export class SeriesAppender {
       this.#ids.string(name);
       this.#ids.string(value);
     }
-    // A copy, or a series that lives long would keep a whole slab of Node's buffer pool.
-    return { labels: new Uint8Array(this.#ids.canonicalBytes()), id: this.#ids.take().slice() };
+    return this.#ids.canonicalBytes();
   }
 
   #batchOf(tenant: string, rows: readonly Row[]): WriteBatch {
@@ -104,8 +119,8 @@ export class SeriesAppender {
     const tokenOf = this.#tokens.forTenant(tenant);
     let hasHistograms = false;
     let at = 0;
-    for (const [row, { id, samples }] of rows.entries()) {
-      ids.set(id, 4 * row);
+    for (const [row, { identity, samples }] of rows.entries()) {
+      for (let word = 0; word < 4; word++) ids[4 * row + word] = identity[word] as number;
       tokens[row] = tokenOf(ids, 4 * row);
       for (const { timestampMs, value } of samples) {
         if (typeof value === "number") values[at] = value;
@@ -127,7 +142,7 @@ export class SeriesAppender {
       values,
       histograms: hasHistograms ? columnOf(rows.flatMap((row) => row.messages)) : undefined,
       labelsOf: (wanted) =>
-        selectBytes((labels ??= columnOf(rows.map((row) => row.labels))), wanted),
+        selectBytes((labels ??= columnOf(rows.map((row) => this.#bytesOf(row.labels)))), wanted),
     };
   }
 }

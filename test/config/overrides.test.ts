@@ -380,7 +380,7 @@ multi_kv_config: {primary: memberlist}
   assert.match(overrides.page("diff"), /^# warning: .*max_active_series_per_user/m);
   assert.match(overrides.page("full"), /^ +max_active_series_per_user: 0 # no effect$/m);
   const labels = { user: "team-a", limit_name: "ruler_max_rules_per_rule_group" };
-  assert.equal(await metric("cortex_limits_overrides", labels), 500);
+  assert.equal(await metric("cortex_limits_overrides", labels), 0);
   await overrides.stop();
 });
 

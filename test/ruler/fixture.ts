@@ -4,6 +4,7 @@ import { isDeepStrictEqual } from "node:util";
 import { Registry } from "prom-client";
 import { must } from "../../src/base/assert.ts";
 import { OpError } from "../../src/base/errors.ts";
+import type { ProcessMemory } from "../../src/base/process-memory.ts";
 import { DeletedTenants } from "../../src/blocks/deleted-tenants.ts";
 import { defaultConfig } from "../../src/config/defaults.ts";
 import { SenderPace } from "../../src/ingester/sender-pace.ts";
@@ -243,9 +244,11 @@ export class World {
       skewMs?: number;
       notifier?: Notifier;
       source?: RuleSource;
+      memory?: ProcessMemory;
     } = {},
   ): Promise<Process> {
     const { bucket, logger, deletedTenants } = this;
+    const { memory } = options;
     const registry = new Registry();
     const metrics = new TenantMetrics(registry);
     const clock = {
@@ -312,14 +315,21 @@ export class World {
       {
         io,
         outages,
-        state: new StateStore(id, 7_200_000, { bucket, clock, logger, onFailure: () => undefined }),
+        state: new StateStore(id, 7_200_000, {
+          bucket,
+          clock,
+          memory,
+          logger,
+          onFailure: () => undefined,
+        }),
         notifier: options.notifier ?? {
           send,
           alertmanagers: async () => ({ urls: [], warnings: [] }),
           removeTenant: async () => undefined,
           stop: async () => undefined,
         },
-        source: options.source ?? new BucketRules(bucket, clock, 300),
+        source: options.source ?? new BucketRules(bucket, clock, 300, memory),
+        memory,
         deletedTenants,
         limits,
         clock,

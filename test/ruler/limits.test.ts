@@ -168,6 +168,7 @@ test("info series and alerts have the label limit of info series", async () => {
   const world = new World();
   const labels = (length: number) =>
     Object.fromEntries(Array.from({ length }, (_, at) => [`l${at}`, "v"]));
+  world.setLimits({ maxLabelNamesPerSeries: 30, maxLabelNamesPerInfoSeries: 80 });
   world.scripts.set("wide", () => [sample(labels(79))]);
   world.scripts.set("wider", () => [sample(labels(90))]);
   await world.start("a");

@@ -4,6 +4,7 @@ import { readdirSync, readFileSync } from "node:fs";
 import { test } from "node:test";
 import * as z from "zod";
 import { OpError } from "../../src/base/errors.ts";
+import { finish } from "../../src/base/work.ts";
 import { DEFAULT_RULE_OFFSET_MS } from "../../src/model/limits.ts";
 import { encodeGroup } from "../../src/ruler/store/group-message.ts";
 import {
@@ -21,9 +22,9 @@ const fixture = (name: string) => readFileSync(new URL(name, TESTDATA));
 const fixtures = (kind: string) => readdirSync(TESTDATA).filter((name) => name.startsWith(kind));
 
 test("state is read and written as in the fixtures", () => {
-  const state = decodeAlertState(fixture("alerts-v1.txt"));
+  const state = finish(decodeAlertState(fixture("alerts-v1.txt")));
   assert.equal(state.rules[0]?.alerts[0]?.keepFiringSinceMs, 1_700_000_500_000);
-  assert.deepEqual(encodeAlertState(state), fixture("alerts-v1.txt"));
+  assert.deepEqual(finish(encodeAlertState(state)), fixture("alerts-v1.txt"));
   for (const name of ["progress-v1.txt", "progress-v1-offset.txt", "progress-v1-interval.txt"])
     assert.deepEqual(encodeProgress(decodeProgress(fixture(name))), fixture(name));
   assert.equal(decodeProgress(fixture("progress-v1-gaps.txt")).get(ID)?.limit, 100);

@@ -1,4 +1,5 @@
 import type { FileHandle, FileStat, FileSystem } from "../../src/base/file-system.ts";
+import { fileTooLarge } from "../../src/base/file-system.ts";
 import type { Random } from "../../src/base/random.ts";
 
 /**
@@ -62,8 +63,10 @@ export class MemoryFileSystem implements FileSystem {
     return new Handle(this, path, file, mode);
   }
 
-  async readFile(path: string): Promise<Uint8Array> {
-    return this.#file(path).live.copy();
+  async readFile(path: string, sizeMaxBytes = Infinity): Promise<Uint8Array> {
+    const bytes = this.#file(path).live.copy();
+    if (bytes.length > sizeMaxBytes) throw fileTooLarge(path, sizeMaxBytes);
+    return bytes;
   }
 
   writeFileAtomic(path: string, bytes: Uint8Array): Promise<void> {

@@ -1,7 +1,8 @@
 /** `muninn tool credential`: makes a secret and the entry for the credentials file. */
+
 import { parseDocument, visit, type YAMLSeq } from "yaml";
 import { errorMessage } from "../../base/errors.ts";
-import { decodeText, withoutLoneCr } from "../../base/file-text.ts";
+import { decodeText, NAMED_FILE_BYTES_MAX, withoutLoneCr } from "../../base/file-text.ts";
 import type { Random } from "../../base/random.ts";
 import { parseCredentials } from "../../http/auth/credentials-file.ts";
 import { hashPassword, newToken } from "../../http/auth/secret-hash.ts";
@@ -114,7 +115,7 @@ function listOf(text: string): string[] {
 
 async function readOrEmpty(path: string, { fileSystem }: CommandMachine): Promise<string> {
   try {
-    return decodeText(await fileSystem.readFile(path));
+    return decodeText(await fileSystem.readFile(path, NAMED_FILE_BYTES_MAX));
   } catch (error) {
     if ((error as { code?: unknown }).code === "ENOENT") return "";
     throw new CommandError(`--file: ${fileProblem(path, error)}`);

@@ -1,8 +1,9 @@
 /** The words behind the name of a tool. What makes no sense is a CommandError. */
+
 import { type ParseArgsConfig, parseArgs } from "node:util";
 import { closest, distance } from "fastest-levenshtein";
 import { errorMessage } from "../../base/errors.ts";
-import { decodeText } from "../../base/file-text.ts";
+import { decodeText, NAMED_FILE_BYTES_MAX } from "../../base/file-text.ts";
 import { pathMistake } from "../../config/path-checks.ts";
 import { CommandError, type CommandMachine } from "../command.ts";
 
@@ -39,7 +40,7 @@ export async function readFlagFile(
   { fileSystem }: Pick<CommandMachine, "fileSystem">,
 ): Promise<string> {
   try {
-    return decodeText(await fileSystem.readFile(path));
+    return decodeText(await fileSystem.readFile(path, NAMED_FILE_BYTES_MAX));
   } catch (error) {
     throw new CommandError(`${flag}: ${fileProblem(path, error)}`);
   }

@@ -75,12 +75,12 @@ export const rulerLimits = {
   }),
   rulerMaxRulesPerRuleGroup: int({
     ...limit("max_rules_per_rule_group"),
-    default: 500,
+    default: 0,
     doc: "Maximum rules in a group that is stored through the API. 0 means no limit. (Mimir's default is 20.)",
   }),
   rulerMaxRuleGroupsPerTenant: int({
     ...limit("max_rule_groups_per_tenant"),
-    default: 500,
+    default: 0,
     doc: "Maximum rule groups that the API stores. 0 means no limit. (Mimir's default is 70.)",
   }),
   rulerMaxRulesPerRuleGroupByNamespace: jsonStructure("map of namespaces to numbers", counts, {

@@ -75,6 +75,13 @@ export function packVector(data: ResultData, checkSize: (bytes: number) => void)
   return { names, texts, refs, offsets, values, histograms };
 }
 
+/** About what `unpackVector` allocates. */
+export function unpackedBytes({ names, refs, values, histograms }: PackedVector): number {
+  let bytes = 2 * SERIES_BYTES * values.length + LABEL_BYTES * refs.length + 40 * names.length;
+  for (const record of histograms.values()) bytes += 2 * record.length;
+  return bytes;
+}
+
 export function* unpackVector(vector: PackedVector): Work<Sample[]> {
   const { names, texts, refs, offsets, values, histograms } = vector;
   const pairs: Label[] = [];

@@ -17,6 +17,13 @@ export interface NotedSeries {
   readonly labels: Labels;
   /** Made on demand: tests often describe far more than they read. */
   readonly values: IterableIterator<SeriesValue>;
+  /** Of `values`, with the gaps. */
+  readonly count: number;
+}
+
+interface Run {
+  readonly count: number;
+  readonly values: Iterable<SeriesValue>;
 }
 
 const STRING = String.raw`"(?:[^"\\]|\\.)*"|'(?:[^'\\]|\\.)*'|${"`[^`]*`"}`;
@@ -32,7 +39,8 @@ export function parseSeries(line: string): NotedSeries {
   const { labels, rest } = readLabels(line);
   if (/^\S/.test(rest)) throw new NotationError(`unexpected ${excerpt(rest)} after the labels`);
   const runs = Array.from(rest.match(/(?:\{\{[^}]*\}\}|\S)+/g) ?? [], expand);
-  return { labels, values: runs.values().flatMap((run) => run) };
+  const count = runs.reduce((sum, one) => sum + one.count, 0);
+  return { labels, values: runs.values().flatMap((one) => one.values), count };
 }
 
 /** `metric{a="b"}`, of which both parts are optional. Throws a NotationError. */
@@ -71,7 +79,7 @@ function textOf(literal: string): string {
   return text;
 }
 
-function expand(token: string): Iterable<SeriesValue> {
+function expand(token: string): Run {
   const gap = /^_(?:x(\d+))?$/.exec(token);
   if (gap !== null) return run(undefined, Number(gap[1] ?? 1));
   const floats = FLOATS.exec(token);
@@ -94,7 +102,19 @@ function expand(token: string): Iterable<SeriesValue> {
   return run(start, count, (value) => added(value, stride, sign === "-" ? -1 : 1));
 }
 
-function* run<Value>(first: Value, count: number, next?: (value: Value) => Value): Iterable<Value> {
+function run<Value extends SeriesValue>(
+  first: Value,
+  count: number,
+  next?: (value: Value) => Value,
+): Run {
+  return { count, values: valuesOf(first, count, next) };
+}
+
+function* valuesOf<Value>(
+  first: Value,
+  count: number,
+  next?: (value: Value) => Value,
+): Iterable<Value> {
   let value = first;
   for (let i = 0; i < count; i++) {
     if (i > 0 && next !== undefined) value = next(value);

@@ -2,7 +2,7 @@ import * as z from "zod";
 import type { Alertmanagers } from "../../query/rules-service.ts";
 import type { Calls } from "../http/call.ts";
 import { jsonRequest, jsonResponse, NO_CONTENT, TENANT_ONLY } from "../http/codecs.ts";
-import { base64, texts } from "../http/messages.ts";
+import { base64, parsed, texts } from "../http/messages.ts";
 import type {
   ConfigRequest,
   ConfigResponse,
@@ -62,6 +62,10 @@ const progressResponse = z
 /** Release 0.4.0 requires these fields, but does not use them. */
 const UNUSED_PROGRESS = { missedMs: 0, pauseMs: 0, isStuck: false, isDelayed: false };
 
+const syncRequest = z.object({
+  changed: z.object({ namespace: z.string(), name: z.string().optional() }).optional(),
+});
+
 const textSet = texts.transform((items) => new Set(items));
 
 const configRequest = z.object({
@@ -91,7 +95,11 @@ export const RULER_CALLS: Calls<RulerClient> = {
     path: "ruler/sync",
     operation: "/ruler.Ruler/SyncRules",
     timeoutMs: 2_000,
-    request: TENANT_ONLY,
+    request: {
+      forTenant: true,
+      encode: ([tenant, changed]) => ({ tenant, body: JSON.stringify({ changed }) }),
+      decode: ({ tenant, body }) => [tenant, parsed("request", syncRequest, body).changed],
+    },
     response: NO_CONTENT,
   },
   progress: {

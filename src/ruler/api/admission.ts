@@ -8,7 +8,7 @@ import type { ConfigRequest } from "../../rpc/ruler.ts";
 import { FEDERATION_OFF } from "../eval/rule-io.ts";
 import { subjectText } from "../rules/subject.ts";
 import type { RuleGroup } from "../rules/types.ts";
-import type { StoredGroup } from "../store/source.ts";
+import type { GroupName } from "../store/source.ts";
 
 export interface AdmissionOptions {
   readonly federationEnabled: boolean;
@@ -43,13 +43,13 @@ export function checkSources(
   }
 }
 
-/** `existing`: all of the tenant's groups. Replacing one is allowed at the limit. */
-export function checkLimits(
+/** `list`: all of the tenant's groups, needed only under a quota. Replacing one is allowed at the limit. */
+export async function checkLimits(
   namespace: string,
   group: RuleGroup,
-  existing: readonly StoredGroup[],
+  list: () => Promise<readonly GroupName[]>,
   limits: Limits,
-): void {
+): Promise<void> {
   const limitOf = (byNamespace: Readonly<Record<string, number>>, usual: number) =>
     Object.hasOwn(byNamespace, namespace)
       ? { max: byNamespace[namespace] as number, suffix: "-by-namespace" }
@@ -66,6 +66,7 @@ export function checkLimits(
     limits.rulerMaxRuleGroupsPerTenantByNamespace,
     limits.rulerMaxRuleGroupsPerTenant,
   );
+  const existing = groups.max > 0 ? await list() : [];
   const inNamespace = existing.filter((one) => one.namespace === namespace);
   const count = (groups.suffix === "" ? existing : inNamespace).length;
   const isNew = !inNamespace.some(({ name }) => name === group.name);

@@ -3,7 +3,12 @@ import { OpError } from "../../base/errors.ts";
 import type { DeletedTenants } from "../../blocks/deleted-tenants.ts";
 import type { LimitsSource } from "../../model/limits.ts";
 import { parseOptions } from "../../query/planning.ts";
-import type { ConfigRequest, ConfigResponse, RuleConfigService } from "../../rpc/ruler.ts";
+import type {
+  ConfigRequest,
+  ConfigResponse,
+  RuleConfigService,
+  RuleScope,
+} from "../../rpc/ruler.ts";
 import type { RuleParser } from "../rules/parse-thread.ts";
 import { printNamespaces, printRuleGroup, printTenantNamespaces } from "../rules/print.ts";
 import type { RuleNamespace } from "../rules/types.ts";
@@ -22,7 +27,7 @@ export interface ConfigApiDependencies {
   /** Throws if other rulers might not see a change. */
   readonly beforeChange?: () => Promise<void>;
   /** Tells the rulers. Never rejects. */
-  readonly onChange: (tenant: string) => Promise<void>;
+  readonly onChange: (tenant: string, changed: RuleScope | undefined) => Promise<void>;
 }
 
 const READ_ONLY = "rules are read from files (-ruler-storage.backend=local); change them there";
@@ -51,12 +56,13 @@ export class ConfigApi implements RuleConfigService {
 
   async #get(tenant: string, { namespace, group }: ConfigRequest): Promise<ConfigResponse> {
     const { source, deletedTenants } = this.#deps;
+    const scope = namespace === undefined ? undefined : { namespace, name: group };
     const rules: TenantRules = (await deletedTenants.isHidden(tenant))
       ? { groups: [], problems: [] }
-      : await source.load(tenant, NEVER_ABORTED);
-    const groups = rules.groups.filter((one) => (namespace ?? one.namespace) === one.namespace);
+      : await source.load(tenant, NEVER_ABORTED, scope);
+    const { groups } = rules;
     const found = groups.find(({ name }) => name === group);
-    if (found === undefined) this.#checkComplete(rules, namespace);
+    if (found === undefined) this.#checkComplete(rules);
     if (found === undefined && group !== undefined) {
       // Grafana asks for a missing group, and offers to edit rules unless it gets a 400.
       if (this.#deps.source.writer === undefined)
@@ -74,9 +80,8 @@ export class ConfigApi implements RuleConfigService {
    * A client that syncs would act on a list with a group missing. Nobody syncs to rule files, and a
    * bad one must not hide the others.
    */
-  #checkComplete({ problems }: TenantRules, namespace: string | undefined): void {
+  #checkComplete({ problems: [problem] }: TenantRules): void {
     if (this.#deps.source.writer === undefined) return;
-    const problem = problems.find((one) => (namespace ?? one.namespace) === one.namespace);
     if (problem !== undefined) throw new OpError("rules-unreadable", problem.message);
   }
 
@@ -93,14 +98,14 @@ export class ConfigApi implements RuleConfigService {
 
   async listAll(): Promise<string> {
     const entries = Array.from(await this.#all(), ([tenant, rules]) => {
-      this.#checkComplete(rules, undefined);
+      this.#checkComplete(rules);
       return printTenantNamespaces(tenant, namespacesOf(rules.groups));
     });
     return entries.join("") || "{}\n";
   }
 
   async #put(tenant: string, request: ConfigRequest): Promise<ConfigResponse> {
-    const { source, parser, deletedTenants } = this.#deps;
+    const { parser, deletedTenants } = this.#deps;
     const { caller, body } = request;
     const namespace = this.#namespaceToChange(tenant, request);
     const limits = this.#deps.limits.forTenant(tenant);
@@ -116,7 +121,7 @@ export class ConfigApi implements RuleConfigService {
       throw new OpError("rule-group-invalid", text);
     }
     checkSources(group, caller, this.#options);
-    await this.#change(tenant, async (writer) => {
+    await this.#change(tenant, { namespace, name: group.name }, async (writer) => {
       // Another member may just have deleted the tenant, and rulers would discard the group.
       await deletedTenants.refresh();
       if (await deletedTenants.isDeleting(tenant)) {
@@ -125,7 +130,7 @@ export class ConfigApi implements RuleConfigService {
           `tenant ${tenant} is being deleted and accepts no rules`,
         );
       }
-      checkLimits(namespace, group, (await source.load(tenant, NEVER_ABORTED)).groups, limits);
+      await checkLimits(namespace, group, () => writer.names(tenant), limits);
       await writer.put(tenant, namespace, group);
     });
     return { warnings: parsed.warnings };
@@ -136,13 +141,14 @@ export class ConfigApi implements RuleConfigService {
     const namespace = this.#namespaceToChange(tenant, request);
     const remove = (writer: RuleWriter): Promise<number> => writer.remove(tenant, namespace, group);
     const isHidden = await this.#deps.deletedTenants.isHidden(tenant);
-    if (!isHidden && (await this.#change(tenant, remove)) > 0) return {};
+    if (!isHidden && (await this.#change(tenant, { namespace, name: group }, remove)) > 0)
+      return {};
     const what = group === undefined ? "group namespace" : "group";
     throw new OpError("rule-group-not-found", `${what} does not exist`);
   }
 
   async removeTenant(tenant: string): Promise<void> {
-    await this.#change(tenant, (writer) => writer.remove(tenant));
+    await this.#change(tenant, undefined, (writer) => writer.remove(tenant));
   }
 
   #namespaceToChange(tenant: string, { namespace = "", overrides }: ConfigRequest): string {
@@ -158,6 +164,7 @@ export class ConfigApi implements RuleConfigService {
 
   async #change<Result>(
     tenant: string,
+    scope: RuleScope | undefined,
     run: (writer: RuleWriter) => Promise<Result>,
   ): Promise<Result> {
     const { writer } = this.#deps.source;
@@ -170,7 +177,7 @@ export class ConfigApi implements RuleConfigService {
     this.#changes.set(tenant, change);
     try {
       const result = await change;
-      await this.#deps.onChange(tenant);
+      await this.#deps.onChange(tenant, scope);
       return result;
     } finally {
       if (this.#changes.get(tenant) === change) this.#changes.delete(tenant);

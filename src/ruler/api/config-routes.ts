@@ -7,7 +7,7 @@ import type { ConfigRequest, RuleConfigService } from "../../rpc/ruler.ts";
 import { BACKFILL_PATH } from "../backfill/protocol.ts";
 import type { ConfigApi } from "./config-api.ts";
 
-const BODY_BYTES_MAX = 1 << 20;
+export const BODY_BYTES_MAX: number = 1 << 20;
 const OVERRIDE_HEADER = "x-mimir-ruler-override-namespace-protection";
 const ACCEPTED = { status: "success", data: null, errorType: "", error: "" };
 

@@ -10,6 +10,9 @@ import type { Rule } from "../rules/types.ts";
 import { nameIdOf } from "../store/source.ts";
 import type { BackfillRequest, Cursor } from "./protocol.ts";
 
+/** Three years at one a second. */
+export const EVALUATIONS_MAX = 100_000_000;
+
 export type Passes = readonly (readonly Rule[])[];
 
 export function refusal(message: string): OpError {
@@ -84,6 +87,11 @@ export function firstCursor(
   if (lastMs < firstMs) {
     throw refusal(
       `no evaluation is due from ${timeText(startMs)} to ${timeText(endMs)}: the interval is ${formatDuration(intervalMs)} and the query offset ${formatDuration(offsetMs)}`,
+    );
+  }
+  if ((lastMs - firstMs) / intervalMs >= EVALUATIONS_MAX) {
+    throw refusal(
+      `the range has more than ${EVALUATIONS_MAX} evaluations at an interval of ${formatDuration(intervalMs)}; shorten it, or lengthen the interval`,
     );
   }
   const times = { first_ms: firstMs, last_ms: lastMs, next_ms: firstMs };

@@ -5,6 +5,7 @@
 import { errorMessage, OpError } from "../../base/errors.ts";
 import type { FileSystem } from "../../base/file-system.ts";
 import type { Logger } from "../../base/logger.ts";
+import { ProcessMemory } from "../../base/process-memory.ts";
 import type { Random } from "../../base/random.ts";
 import { pause } from "../../base/turns.ts";
 import { newUlid } from "../../base/ulid.ts";
@@ -19,6 +20,7 @@ import type { Bucket } from "../../objstore/bucket.ts";
 import { writeBlock } from "../../tsdb/block/block-writer.ts";
 import { formatBlockMeta } from "../../tsdb/block/format-block-meta.ts";
 import { discardBlockOutput } from "../../tsdb/data-remover.ts";
+import { Claim } from "../memory.ts";
 import { type GroupPlan, planGroup } from "../plan.ts";
 import { quoted } from "../rules/subject.ts";
 import type { StoredGroup } from "../store/source.ts";
@@ -63,6 +65,11 @@ export interface BackfillerDependencies extends RangeDependencies {
 }
 
 type Work = Pick<BackfillResponse, "samples" | "gaps" | "warnings" | "block">;
+
+interface Slot {
+  readonly directory: string;
+  readonly claim: Claim;
+}
 
 const STEPS_AT_ONCE = 2;
 /** Short enough for a proxy's timeout and a graceful shutdown. */
@@ -119,8 +126,8 @@ export class Backfiller {
     const rules = passes[before.pass] ?? [];
     // A long or resumed backfill can fall behind a limit that its start was within.
     const expired = checkInputs(rules, before.next_ms);
-    const { nextMs, ...work } = await this.#inSlot(tenant, (directory) =>
-      this.#run(plan, rules, before, request, { directory, signal }),
+    const { nextMs, ...work } = await this.#inSlot(tenant, (slot) =>
+      this.#run(plan, rules, before, request, { ...slot, signal }),
     );
     work.warnings = [...expired, ...work.warnings];
     const cursor = advanced(before, nextMs, work.block);
@@ -149,19 +156,18 @@ export class Backfiller {
     }
   }
 
-  async #inSlot<Result>(
-    tenant: string,
-    run: (directory: string) => Promise<Result>,
-  ): Promise<Result> {
+  async #inSlot<Result>(tenant: string, run: (slot: Slot) => Promise<Result>): Promise<Result> {
     const slot = this.#slots.indexOf(undefined);
     if (slot < 0 || this.#slots.includes(tenant)) {
       const text = `a ruler runs ${STEPS_AT_ONCE} backfills at a time, and one for each tenant`;
       throw new OpError("backfill-busy", text);
     }
     this.#slots[slot] = tenant;
+    const claim = new Claim(this.#deps.memory ?? new ProcessMemory(), "alerts", tenant);
     try {
-      return await run(`${this.#options.directory}/${slot}`);
+      return await run({ directory: `${this.#options.directory}/${slot}`, claim });
     } finally {
+      claim.set(0);
       this.#slots[slot] = undefined;
     }
   }
@@ -171,13 +177,17 @@ export class Backfiller {
     rules: GroupPlan["rules"],
     { next_ms: fromMs, last_ms: lastMs }: Cursor,
     request: BackfillRequest,
-    { directory, signal }: { readonly directory: string; readonly signal: AbortSignal },
+    { directory, claim, signal }: Slot & { readonly signal: AbortSignal },
   ): Promise<Work & { readonly nextMs: number }> {
     const { federationEnabled, stepBytesMax: bytesMax = STEP_BYTES_MAX } = this.#options;
     const untilMs = Math.min(lastMs, (Math.floor(fromMs / DAY_MS) + 1) * DAY_MS - 1);
     const bounds = { fromMs, untilMs, durationMaxMs: STEP_MS, bytesMax };
     const options = { ...bounds, rules, allowGaps: request.allow_gaps, federationEnabled, signal };
-    const { buffer, approximate, ...rest } = await evaluateRange(plan, options, this.#deps);
+    const { buffer, approximate, ...rest } = await evaluateRange(
+      plan,
+      { ...options, claim },
+      this.#deps,
+    );
     const times = { fromMs: buffer.minTimeMs, nowMs: this.#deps.clock.nowMs() };
     const doubts = [expiredResult(buffer.labelSets, plan.limits, times), approximate];
     const warnings = doubts

@@ -1,6 +1,7 @@
 /** Evaluates recording rules at past times with the live ruler's evaluator, and keeps what it would write. */
 import { Registry } from "prom-client";
 import { OpError } from "../../base/errors.ts";
+import type { ProcessMemory } from "../../base/process-memory.ts";
 import { isApproximateNote } from "../../promql/engine/approximate.ts";
 import type { HiddenSamples } from "../../query/vector-service.ts";
 import type { RejectedSamples } from "../../rpc/ingester.ts";
@@ -8,6 +9,7 @@ import { TIED_VALUES } from "../../storage/warnings.ts";
 import type { TypedSeries } from "../../write/series.ts";
 import { GroupEvaluator } from "../eval/group-evaluator.ts";
 import { doubtOf, LiveIo, type LiveIoDependencies, type RuleIo } from "../eval/rule-io.ts";
+import type { Claim } from "../memory.ts";
 import { TenantMetrics } from "../metrics.ts";
 import type { GroupPlan } from "../plan.ts";
 import { quoted } from "../rules/subject.ts";
@@ -16,7 +18,9 @@ import { timeText } from "./backfill-plan.ts";
 import { laterSamples } from "./later-rules.ts";
 import { SampleBuffer } from "./sample-buffer.ts";
 
-export type RangeDependencies = Omit<LiveIoDependencies, "appender" | "metrics">;
+export type RangeDependencies = Omit<LiveIoDependencies, "appender" | "metrics"> & {
+  readonly memory?: ProcessMemory | undefined;
+};
 
 export interface RangeOptions {
   /** Those of the group's rules that are evaluated. */
@@ -30,6 +34,8 @@ export interface RangeOptions {
   /** A rule that fails by itself leaves a gap, as it does live. */
   readonly allowGaps: boolean;
   readonly federationEnabled: boolean;
+  /** Holds the memory of the samples. It also stops early when that cannot grow. */
+  readonly claim: Claim;
   readonly signal: AbortSignal;
 }
 
@@ -60,9 +66,9 @@ export async function evaluateRange(
   options: RangeOptions,
   deps: RangeDependencies,
 ): Promise<EvaluatedRange> {
-  const { fromMs, untilMs, signal } = options;
+  const { fromMs, untilMs, claim, signal } = options;
   const { intervalMs, offsetMs } = plan;
-  const { clock } = deps;
+  const { clock, memory } = deps;
   const buffer = new SampleBuffer();
   const warnings = new Set<string>();
   const warn = (text: string): void => {
@@ -82,6 +88,7 @@ export async function evaluateRange(
       {
         io,
         clock,
+        memory,
         hiddenFrom,
         options: { externalUrl: "", forGracePeriodMs: Infinity },
         onRule: ({ rule, last }, failure) => {
@@ -105,26 +112,35 @@ export async function evaluateRange(
     return failures;
   };
 
-  // Stale markers are for the series of the last successful evaluation, which lies before the range.
-  if ((await evaluate(fromMs - intervalMs)).length > 0) {
-    evaluator = newEvaluator();
-    const count = Math.min(EARLIER_EVALUATIONS_MAX, Math.ceil(plan.lookbackMs / intervalMs));
-    for (let back = count; back > 0; back--) await evaluate(fromMs - back * intervalMs);
-  }
-
-  const deadlineMs = clock.monotonicMs() + options.durationMaxMs;
-  let bytesMax: number | undefined;
-  let nextMs = fromMs;
-  let gaps = 0;
-  do {
-    for (const { text } of await evaluate(nextMs)) {
-      if (!options.allowGaps) throw new OpError("backfill-rule-failed", text);
-      if (gaps++ === 0) warnings.add(text);
+  try {
+    // Stale markers are for the series of the last successful evaluation, which lies before the range.
+    if ((await evaluate(fromMs - intervalMs)).length > 0) {
+      evaluator.close();
+      evaluator = newEvaluator();
+      const count = Math.min(EARLIER_EVALUATIONS_MAX, Math.ceil(plan.lookbackMs / intervalMs));
+      for (let back = count; back > 0; back--) await evaluate(fromMs - back * intervalMs);
     }
-    nextMs += intervalMs;
-    bytesMax ??= buffer.sizeBytes + options.bytesMax;
-  } while (nextMs <= untilMs && buffer.sizeBytes < bytesMax && clock.monotonicMs() < deadlineMs);
-  return { buffer, nextMs, gaps, approximate, warnings: [...warnings] };
+
+    const deadlineMs = clock.monotonicMs() + options.durationMaxMs;
+    let bytesMax: number | undefined;
+    let nextMs = fromMs;
+    let gaps = 0;
+    let hasRoom = true;
+    do {
+      for (const { text } of await evaluate(nextMs)) {
+        if (!options.allowGaps) throw new OpError("backfill-rule-failed", text);
+        if (gaps++ === 0) warnings.add(text);
+      }
+      nextMs += intervalMs;
+      bytesMax ??= buffer.sizeBytes + options.bytesMax;
+      // The rules' own memory covers one evaluation, so this only has to follow.
+      hasRoom = buffer.sizeBytes < bytesMax && claim.tryAdd(buffer.sizeBytes - claim.bytes);
+      claim.set(buffer.sizeBytes);
+    } while (nextMs <= untilMs && hasRoom && clock.monotonicMs() < deadlineMs);
+    return { buffer, nextMs, gaps, approximate, warnings: [...warnings] };
+  } finally {
+    evaluator.close();
+  }
 }
 
 /** The live ruler's checks of labels and histograms, with a buffer in place of the ingesters. */

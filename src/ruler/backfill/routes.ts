@@ -72,7 +72,7 @@ async function groupOf(
   signal: AbortSignal,
 ): Promise<StoredGroup> {
   if (name !== undefined && definition === undefined) {
-    const { groups, problems } = await deps.source.load(tenant, signal);
+    const { groups, problems } = await deps.source.load(tenant, signal, { namespace, name });
     const found = groups.find((one) => one.namespace === namespace && one.name === name);
     if (found !== undefined) return found;
     const problem = problems.find((one) => one.namespace === namespace);
@@ -89,6 +89,6 @@ async function groupOf(
     parseOptions: parseOptions(limits),
   });
   if (!parsed.ok) throw new OpError("rule-group-invalid", parsed.problems.join("\n"));
-  checkLimits(namespace, parsed.value, [], limits);
+  await checkLimits(namespace, parsed.value, async () => [], limits);
   return storedGroup(tenant, namespace, parsed.value);
 }

@@ -1,15 +1,17 @@
 /** Evaluates the rules of one group at one time. The caller chooses the times and sends the notifications. */
 import type { Clock } from "../../base/clock.ts";
 import { errorMessage, OpError } from "../../base/errors.ts";
-import { type Labels, METRIC_NAME } from "../../model/labels.ts";
+import { ProcessMemory } from "../../base/process-memory.ts";
+import { finish, type Work } from "../../base/work.ts";
+import type { Labels } from "../../model/labels.ts";
 import type { Sample } from "../../promql/engine/result-vector.ts";
-import type { HiddenSamples } from "../../query/vector-service.ts";
+import type { HiddenSamples, VectorRequest } from "../../query/vector-service.ts";
+import { Claim } from "../memory.ts";
 import { type GroupPlan, LOOKBACK_MS } from "../plan.ts";
 import type { Rule } from "../rules/types.ts";
-import { matchAlerts } from "./alert-templates.ts";
-import { type Alerts, advance, alertsOf, type Match, mapAlerts, samplesOf } from "./alerts.ts";
-import { labelsKey, merged, overlaid } from "./label-sets.ts";
-import { pacer } from "./pace.ts";
+import { type MatchDependencies, matchAlerts } from "./alert-templates.ts";
+import { type Alerts, advance, bytesOfAlerts, type Match, mapAlerts, NO_ALERTS } from "./alerts.ts";
+import { paced } from "./pace.ts";
 import { forStateRequest, restoredAlerts } from "./restore.ts";
 import {
   isRefusedAsOld,
@@ -21,12 +23,16 @@ import {
   type RuleResult,
   reasonOf,
 } from "./rule-io.ts";
-import { carryOver, type Outcome, type RuleState, seriesOf } from "./rule-state.ts";
+import { lacksMemory, RuleMemory } from "./rule-memory.ts";
+import { alertOutput, type Output, recordedOutput, recordedSeries } from "./rule-output.ts";
+import { bytesOfState, carryOver, type Outcome, type RuleState } from "./rule-state.ts";
 
 export interface EvaluatorDependencies {
   readonly io: RuleIo;
   readonly clock: Clock;
   readonly options: { readonly externalUrl: string; readonly forGracePeriodMs: number };
+  /** Absent: unlimited. */
+  readonly memory?: ProcessMemory | undefined;
   /** Called after each evaluation of a rule, with the kind of failure if there was one. */
   readonly onRule: (state: RuleState, failure: "user" | "operator" | undefined) => void;
   /** Called when a rule has no result for this time because storage failed. */
@@ -56,6 +62,7 @@ interface Step extends Attempt {
   /** When the group's evaluation began, on the monotonic clock. */
   readonly beganMs: number;
   readonly warnings: string[];
+  readonly memory: RuleMemory;
   samples: number;
   fetchedSeries?: number;
 }
@@ -64,11 +71,16 @@ interface Step extends Attempt {
 export const PROBE_QUERY: string = 'ALERTS{alertstate="probe"}';
 /** The time allowed for repeating the last owner's queries, which would otherwise double the duration of a slow group. */
 const RECALL_MS_MAX = 10_000;
+/** A rule that has lacked memory for this long gives up its alerts. They have expired in Alertmanager by then. */
+const STARVED_MS = 15 * 60_000;
 
 export class GroupEvaluator {
   #plan: GroupPlan;
   #rules: readonly RuleState[] = [];
   readonly #deps: EvaluatorDependencies;
+  readonly #memory: ProcessMemory;
+  /** For the alerts and series of all rules. Undefined once closed. */
+  #claim: Claim | undefined;
   /** The rules whose last result warned of missing samples. Undefined stands for the probe. */
   readonly #doubted = new Set<RuleState | undefined>();
   /** When the first of those warnings came, on the monotonic clock. */
@@ -78,6 +90,8 @@ export class GroupEvaluator {
   constructor(plan: GroupPlan, deps: EvaluatorDependencies) {
     this.#plan = plan;
     this.#deps = deps;
+    this.#memory = deps.memory ?? new ProcessMemory();
+    this.#claim = new Claim(this.#memory, "alerts", plan.stored.tenant);
     this.update(plan);
   }
 
@@ -97,7 +111,24 @@ export class GroupEvaluator {
     for (const state of removed) this.#doubted.delete(state);
     this.#rules = states;
     this.#plan = plan;
+    this.#account();
     return { removed, edited };
+  }
+
+  /** Call after replacing the alerts of its rules. */
+  recount(): void {
+    for (const state of this.#rules) state.memoryBytes = finish(bytesOfState(state));
+    this.#account();
+  }
+
+  /** Returns its memory to the account. */
+  close(): void {
+    this.#claim?.set(0);
+    this.#claim = undefined;
+  }
+
+  #account(): void {
+    this.#claim?.set(this.#rules.reduce((sum, { memoryBytes }) => sum + memoryBytes, 0));
   }
 
   /**
@@ -141,7 +172,10 @@ export class GroupEvaluator {
     const { clock, onRule, onMissed } = this.#deps;
     const { timeMs, signal, mayMiss } = attempt;
     const sampleMs = timeMs - this.#plan.offsetMs;
-    const step: Step = { timeMs, signal, mayMiss, sampleMs, beganMs, warnings: [], samples: 0 };
+    const claim = new Claim(this.#memory, "alerts", this.#plan.stored.tenant);
+    const memory = new RuleMemory(claim, state.memoryBytes);
+    const times = { timeMs, sampleMs, beganMs };
+    const step: Step = { ...times, signal, mayMiss, memory, warnings: [], samples: 0 };
     const startMs = clock.monotonicMs();
     let error: unknown;
     try {
@@ -149,6 +183,14 @@ export class GroupEvaluator {
     } catch (caught) {
       error = caught;
     }
+    if (lacksMemory(error) && timeMs - state.alertsAtMs > STARVED_MS) {
+      state.alerts = mapAlerts(state.alerts, () => undefined);
+      state.writtenAlerts = NO_ALERTS.active;
+    }
+    const bytes = await paced(bytesOfState(state), clock);
+    memory.close();
+    this.#claim?.set(this.#claim.bytes + bytes - state.memoryBytes);
+    state.memoryBytes = bytes;
     signal.throwIfAborted();
     const outcome = {
       timeMs,
@@ -175,10 +217,14 @@ export class GroupEvaluator {
     return isRefusedAsOld(error) && this.#deps.clock.nowMs() - timeMs > LOOKBACK_MS;
   }
 
+  #paced<Result>(work: Work<Result>, { signal }: Step): Promise<Result> {
+    return paced(work, this.#deps.clock, signal);
+  }
+
   async #query(state: RuleState, step: Step): Promise<readonly Sample[]> {
     const { io, hiddenFrom } = this.#deps;
     const hidden = hiddenFrom?.(state.rule, step.timeMs);
-    const request = { query: state.rule.expr, timeMs: step.sampleMs, hidden };
+    const request = { query: state.rule.expr, timeMs: step.sampleMs, hidden, ...sized(step) };
     const result = await io.query(this.#plan.stored, request, step.signal);
     this.#trust(state, result);
     step.fetchedSeries = result.fetchedSeries;
@@ -204,9 +250,9 @@ export class GroupEvaluator {
     const { limit } = this.#plan;
     const result = await this.#query(state, step);
     if (state.inherited !== undefined) await this.#recall(state, state.inherited, step);
-    const output = await this.#recorded(state, result, step.signal);
-    if (limit > 0 && output.size > limit) throw overLimit(limit, output.size, "series");
-    await this.#write(state, output, step);
+    const series = await this.#paced(recordedSeries(state, result, step.memory), step);
+    if (limit > 0 && series.size > limit) throw overLimit(limit, series.size, "series");
+    await this.#write(state, await this.#paced(recordedOutput(state, result, series), step), step);
   }
 
   /** Learns which series the last owner wrote, to mark them stale. If that fails, the lookback ends them. */
@@ -218,36 +264,16 @@ export class GroupEvaluator {
     state.inherited = undefined;
     if (step.sampleMs - sampleMs > this.#plan.lookbackMs + this.#plan.intervalMs) return;
     if (this.#deps.clock.monotonicMs() - step.beganMs > RECALL_MS_MAX) return;
-    const request = { query: state.rule.expr, timeMs: sampleMs };
+    const request = { query: state.rule.expr, timeMs: sampleMs, ...sized(step) };
     const output = await this.#deps.io
       .query(this.#plan.stored, request, step.signal)
-      .then(({ samples }) => this.#recorded(state, samples, step.signal))
+      .then(({ samples }) => this.#paced(recordedSeries(state, samples, step.memory), step))
       .catch(() => undefined);
     // A result over the limit was not written.
     if (output === undefined || (limit > 0 && output.size > limit)) return;
-    state.series = new Map([...state.series, ...seriesOf(output)]);
+    for (const [key, labels] of state.series) output.set(key, labels);
+    state.series = output;
     state.writtenMs = sampleMs;
-  }
-
-  /** The samples that a recording rule writes, by `labelsKey`. */
-  async #recorded(
-    { rule, series }: RuleState,
-    samples: readonly Sample[],
-    signal: AbortSignal,
-  ): Promise<Map<string, Sample>> {
-    const pace = pacer(this.#deps.clock, signal);
-    const over = merged(rule.labels, [{ name: METRIC_NAME, value: rule.name }]);
-    const recorded = new Map<string, Sample>();
-    for (const [at, sample] of samples.entries()) {
-      if (at % 256 === 255) await pace();
-      const labels = overlaid(sample.labels, over);
-      const key = labelsKey(labels);
-      // Reuse the previous label array, whose hash is cached, so that the new one is collected young.
-      recorded.set(key, { labels: series.get(key) ?? labels, value: sample.value });
-    }
-    if (recorded.size === samples.length) return recorded;
-    const text = "vector contains metrics with the same labelset after applying rule labels";
-    throw new OpError("execution", text);
   }
 
   async #alert(state: RuleState, step: Step): Promise<void> {
@@ -265,8 +291,13 @@ export class GroupEvaluator {
     const mayKeep = state.rule.keepFiringForMs > 0 && before.active.size > 0;
     const cuts = mayKeep ? await this.#deps.io.deleted?.(this.#plan.stored.tenant) : undefined;
     const isDeleted = (labels: Labels): boolean => cuts?.reaches(labels, state.writtenMs) === true;
-    const alerts = advance(before, state.rule, matches, timeMs, state.beforeDowntime, isDeleted);
+    const work = advance(before, state.rule, matches, timeMs, state.beforeDowntime, isDeleted);
+    const alerts = await this.#paced(work, step);
     checkLimit(alerts.active.size);
+    // Those that are resolved or kept firing count too.
+    const bytes = await this.#paced(bytesOfAlerts(alerts), step);
+    step.memory.need(bytes, alerts.active.size + alerts.resolved.size, "alerts");
+    const output = await this.#paced(alertOutput(state, alerts.active), step);
     const commit = (): void => {
       // Another ruler's later alerts may have replaced these meanwhile.
       if (timeMs <= state.doneMs) return;
@@ -275,7 +306,7 @@ export class GroupEvaluator {
       state.isMuted = state.needsRestore = false;
     };
     try {
-      await this.#write(state, samplesOf(alerts), step);
+      await this.#write(state, output, step);
     } catch (error) {
       // Keep the old alerts for a retry: if the ruler cannot write, senders probably cannot either, and the result may be wrong.
       const isRetried = isTransient(error) && !step.mayMiss && !state.failsAlone;
@@ -288,21 +319,23 @@ export class GroupEvaluator {
   #matches(rule: Rule, samples: readonly Sample[], step: Step): Promise<Match[]> {
     const { io, clock, options } = this.#deps;
     const { stored, externalLabels } = this.#plan;
-    const { timeMs, sampleMs, signal, warnings } = step;
-    const query = async (expr: string): Promise<readonly Sample[]> =>
-      (await io.query(stored, { query: expr, timeMs: sampleMs }, signal)).samples;
-    const context = { externalLabels, externalUrl: options.externalUrl, timeMs, query };
-    return matchAlerts(rule, samples, context, { clock, tenant: stored.tenant, signal, warnings });
+    const { timeMs, sampleMs, signal, warnings, memory } = step;
+    const query: MatchDependencies["query"] = async (expr, checkSize) =>
+      (await io.query(stored, { query: expr, timeMs: sampleMs, checkSize }, signal)).samples;
+    const context = { externalLabels, externalUrl: options.externalUrl, timeMs };
+    const deps = { clock, tenant: stored.tenant, signal, warnings, memory, query };
+    return matchAlerts(rule, samples, context, deps);
   }
 
   async #restore(state: RuleState, matches: readonly Match[], step: Step): Promise<Alerts> {
     if (matches.length === 0) return state.alerts;
     const { rule, alerts } = state;
-    const request = forStateRequest(rule, this.#plan, step.timeMs);
+    const request = { ...forStateRequest(rule, this.#plan, step.timeMs), ...sized(step) };
     try {
       const { samples } = await queryOwn(this.#deps.io, this.#plan.stored, request, step.signal);
       const restored = restoredAlerts(samples, matches, rule, this.#plan, step.timeMs);
-      return alertsOf(restored, alerts.version + 1);
+      const active = await this.#paced(restored, step);
+      return { ...NO_ALERTS, active, version: alerts.version + 1 };
     } catch (error) {
       if (isTransient(error) && !step.mayMiss && !state.failsAlone) throw error;
       const cause = errorMessage(error);
@@ -312,37 +345,45 @@ export class GroupEvaluator {
   }
 
   /** Writes a rule's output, and stale markers for the series that it no longer returns. */
-  async #write(state: RuleState, output: ReadonlyMap<string, Sample>, step: Step): Promise<void> {
+  async #write(state: RuleState, output: Output, step: Step): Promise<void> {
     const { sampleMs, signal } = step;
-    const points: Point[] = [...output.values()];
-    const series = seriesOf(output);
-    const ended: [string, Labels][] = [];
-    for (const [key, labels] of state.series) {
-      if (output.has(key)) continue;
-      // After the query offset was raised, a marker would precede the last sample. Write it later.
-      if (sampleMs <= state.writtenMs) series.set(key, labels);
-      else ended.push([key, labels]);
+    const { series, ended, count } = output;
+    const lastMs = state.writtenMs;
+    const keepEnded = (): void => {
+      for (const [key, labels] of ended) series.set(key, labels);
+    };
+    // After the query offset was raised, a marker would precede the last sample. Write it later.
+    const mayEnd = sampleMs > lastMs && ended.size > 0;
+    if (!mayEnd) keepEnded();
+    let first: Point | undefined;
+    function* points(): Iterable<Point> {
+      for (const point of output.samples) {
+        first ??= point;
+        yield point;
+      }
+      if (mayEnd) for (const labels of ended.values()) yield { labels, value: "stale", lastMs };
     }
-    for (const [, labels] of ended)
-      points.push({ labels, value: "stale", lastMs: state.writtenMs });
-    step.samples = output.size;
+    step.samples = count;
     signal.throwIfAborted();
     state.series = series;
+    state.writtenAlerts = output.alerts;
     try {
-      if (points.length === 0) return;
-      const warnings = await this.#deps.io.write(this.#plan.stored.tenant, points, sampleMs);
+      if (count === 0 && !mayEnd) return;
+      const warnings = await this.#deps.io.write(this.#plan.stored.tenant, points(), sampleMs);
       for (const warning of warnings) step.warnings.push(warning);
     } catch (error) {
       // The write may have stored only a part, so keep the ended series for the next attempt.
-      if (isTransient(error) || this.#isTooLate(error, step))
-        for (const [key, labels] of ended) series.set(key, labels);
+      if (isTransient(error) || this.#isTooLate(error, step)) keepEnded();
       else state.writtenMs = Math.max(state.writtenMs, sampleMs);
       throw error;
     }
     state.writtenMs = Math.max(state.writtenMs, sampleMs);
-    if (points[0] !== undefined && output.size > 0)
-      this.#lastWrite = { point: points[0], sampleMs };
+    if (first !== undefined) this.#lastWrite = { point: first, sampleMs };
   }
+}
+
+function sized({ memory }: Step): Pick<VectorRequest, "checkSize"> {
+  return { checkSize: (bytes, series) => memory.need(bytes, series, "series") };
 }
 
 function overLimit(limit: number, count: number, what: "series" | "alerts"): OpError {

@@ -10,7 +10,10 @@ export function labelsKey(labels: Labels): string {
 
 /** Both are sorted. A label of `over` replaces one of the same name; if it is empty, it removes it. */
 export function overlaid(labels: Labels, over: Labels): Labels {
-  return merged(labels, over).filter(({ value }) => value !== "");
+  // The copy has no spare capacity, which would double the size of a short array.
+  return merged(labels, over)
+    .filter(({ value }) => value !== "")
+    .slice();
 }
 
 /** The same, but empty values stay. */

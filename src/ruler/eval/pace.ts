@@ -1,21 +1,36 @@
 /** Splits the work on a rule's result into time slices. */
 import type { Clock } from "../../base/clock.ts";
 import { pause } from "../../base/turns.ts";
+import type { Work } from "../../base/work.ts";
 
 /** Awaited between series, so that a large result does not hold the thread. */
 export type Pace = () => Promise<void> | undefined;
 
 const SLICE_MS = 2;
+/** Series or alerts in one step of `Work`. */
+export const ITEMS_PER_STEP = 128;
 
-export function pacer(clock: Clock, signal: AbortSignal): Pace {
+export function pacer(clock: Clock, signal?: AbortSignal): Pace {
   let sinceMs = clock.monotonicMs();
   return () => {
-    signal.throwIfAborted();
+    signal?.throwIfAborted();
     if (clock.monotonicMs() - sinceMs < SLICE_MS) return undefined;
     return pause(clock).then(() => {
       sinceMs = clock.monotonicMs();
     });
   };
+}
+
+export async function paced<Result>(
+  work: Work<Result>,
+  clock: Clock,
+  signal?: AbortSignal,
+): Promise<Result> {
+  const pace = pacer(clock, signal);
+  for (let step = work.next(); ; step = work.next()) {
+    if (step.done === true) return step.value;
+    await pace();
+  }
 }
 
 /** By process and tenant, on the monotonic clock. */

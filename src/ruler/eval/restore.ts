@@ -1,4 +1,5 @@
 /** Without stored state, as after a move from Mimir or Prometheus, alerts continue from ALERTS_FOR_STATE. */
+import type { Work } from "../../base/work.ts";
 import { METRIC_NAME } from "../../model/labels.ts";
 import type { Sample } from "../../promql/engine/result-vector.ts";
 import type { VectorRequest } from "../../query/vector-service.ts";
@@ -7,6 +8,7 @@ import type { Rule } from "../rules/types.ts";
 import type { StoredAlert } from "../store/state-format.ts";
 import type { Match } from "./alerts.ts";
 import { labelsKey } from "./label-sets.ts";
+import { ITEMS_PER_STEP } from "./pace.ts";
 import { matcherText } from "./rule-inputs.ts";
 
 export function forStateRequest(rule: Rule, plan: GroupPlan, timeMs: number): VectorRequest {
@@ -18,27 +20,32 @@ export function forStateRequest(rule: Rule, plan: GroupPlan, timeMs: number): Ve
 }
 
 /** Rebuilds alerts from their samples. Only those that the rule returns now count, since others may write the same name. */
-export function restoredAlerts(
+export function* restoredAlerts(
   forState: readonly Sample[],
   matches: readonly Match[],
   { forMs }: Rule,
   plan: GroupPlan,
   timeMs: number,
-): StoredAlert[] {
-  const starts = new Map(
-    forState.map(({ labels, value }) => [
-      labelsKey(labels.filter(({ name }) => name !== METRIC_NAME)),
-      value,
-    ]),
-  );
-  return matches.flatMap((match) => {
-    const second = starts.get(labelsKey(match.labels));
-    if (typeof second !== "number") return [];
+): Work<Map<string, StoredAlert>> {
+  const starts = new Map<string, Sample["value"]>();
+  let count = 0;
+  for (const { labels, value } of forState) {
+    if (++count % ITEMS_PER_STEP === 0) yield;
+    starts.set(labelsKey(labels.filter(({ name }) => name !== METRIC_NAME)), value);
+  }
+  const restored = new Map<string, StoredAlert>();
+  for (const match of matches) {
+    if (++count % ITEMS_PER_STEP === 0) yield;
+    const key = labelsKey(match.labels);
+    const second = starts.get(key);
+    if (typeof second !== "number") continue;
     const activeAtMs = exactMs(Math.floor(second) * 1000, plan, timeMs);
-    if (!(activeAtMs > 0 && activeAtMs <= timeMs)) return [];
+    if (!(activeAtMs > 0 && activeAtMs <= timeMs)) continue;
     const firedAtMs = activeAtMs + Math.ceil(forMs / plan.intervalMs) * plan.intervalMs;
-    return { ...match, activeAtMs, firedAtMs: firedAtMs <= timeMs ? firedAtMs : undefined };
-  });
+    const fired = firedAtMs <= timeMs ? firedAtMs : undefined;
+    restored.set(key, { ...match, activeAtMs, firedAtMs: fired });
+  }
+  return restored;
 }
 
 /** Recovers the milliseconds of a start time. The series has whole seconds, but this group writes only evaluation times. */

@@ -18,6 +18,7 @@ import { isAboutStoredData } from "../../storage/warnings.ts";
 import type { SeriesAppender, TypedSeries } from "../../write/series.ts";
 import type { TenantMetrics } from "../metrics.ts";
 import type { StoredGroup } from "../store/source.ts";
+import { pacer } from "./pace.ts";
 import { reducedTo } from "./reduce-histogram.ts";
 import { FIRST_QUICK_MS } from "./rule-state.ts";
 
@@ -39,7 +40,7 @@ export interface RuleIo {
    * Warns if a series has a sample of this time or a later one. Rejects if a point was refused for
    * another reason; the others may be stored. Stale markers must follow the samples.
    */
-  write(tenant: string, points: readonly Point[], timeMs: number): Promise<string[]>;
+  write(tenant: string, points: Iterable<Point>, timeMs: number): Promise<string[]>;
   /** What the tenant's series deletions cover. */
   deleted?(tenant: string): Promise<SeriesCuts | undefined>;
   /** Runs one rule when it is the tenant's turn. `isQuick`: it is expected to end soon. Undefined: it has not run here. */
@@ -74,6 +75,15 @@ const TOO_OLD_ADVICE =
 
 /** Several, or one slow guest beside a busy tenant would stop all others. */
 const GUEST_PLACES = 4;
+/** Written together, so that a large result neither holds the thread nor is copied whole. */
+const SLICE_POINTS = 1_000;
+
+/** What the slices of one write have met so far. */
+interface Written {
+  readonly warnings: string[];
+  refusal?: string | undefined;
+  hasSamples: boolean;
+}
 
 export class LiveIo implements RuleIo {
   readonly #options: LiveIoOptions;
@@ -153,12 +163,25 @@ export class LiveIo implements RuleIo {
     return (names.length === 1 ? names.concat(names) : names).join("|");
   }
 
-  async write(tenant: string, points: readonly Point[], timeMs: number): Promise<string[]> {
-    if (points.length === 0 || !this.#options.writeEnabled) return [];
-    const { metrics } = this.#deps;
+  async write(tenant: string, points: Iterable<Point>, timeMs: number): Promise<string[]> {
+    if (!this.#options.writeEnabled) return [];
+    const { metrics, clock } = this.#deps;
+    const rest = points[Symbol.iterator]();
+    const nextSlice = (): Point[] =>
+      Iterator.from({ next: () => rest.next() })
+        .take(SLICE_POINTS)
+        .toArray();
+    let slice = nextSlice();
+    if (slice.length === 0) return [];
     metrics.writes.inc({ user: tenant });
+    const written: Written = { warnings: [], hasSamples: false };
     try {
-      return await this.#append(tenant, await this.#withoutDeleted(tenant, points), timeMs);
+      for (const pace = pacer(clock); slice.length > 0; slice = nextSlice()) {
+        await this.#append(tenant, await this.#withoutDeleted(tenant, slice), timeMs, written);
+        if (slice.length === SLICE_POINTS) await pace();
+      }
+      if (written.refusal !== undefined) throw new OpError("execution", written.refusal);
+      return written.warnings;
     } catch (error) {
       metrics.failedWrites.inc({ user: tenant, reason: reasonOf(error) });
       throw error;
@@ -178,17 +201,21 @@ export class LiveIo implements RuleIo {
     );
   }
 
-  async #append(tenant: string, points: readonly Point[], timestampMs: number): Promise<string[]> {
+  async #append(
+    tenant: string,
+    points: readonly Point[],
+    timestampMs: number,
+    written: Written,
+  ): Promise<void> {
     const limits = this.#deps.limits.forTenant(tenant);
     const series: TypedSeries[] = [];
-    let refusal: string | undefined;
     for (const { labels, value: result } of points) {
       const value = typeof result === "object" ? withinLimit(result, limits) : result;
       const fault = labelsFault(labels, limits) ?? this.#valueFault(value, limits);
       if (fault === undefined) series.push({ labels, samples: [{ timestampMs, value }] });
-      else if (value !== "stale") refusal ??= `${shown(labels)} is not stored: ${fault}`;
+      else if (value !== "stale") written.refusal ??= `${shown(labels)} is not stored: ${fault}`;
     }
-    const warnings: string[] = [];
+    written.hasSamples ||= series.length > 0 && series[0]?.samples[0]?.value !== "stale";
     for (const { reason, seriesIndex } of await this.#deps.appender.append(
       tenant,
       series,
@@ -198,17 +225,15 @@ export class LiveIo implements RuleIo {
       const text = `${shown(labels)} is not stored: err-mimir-${reason}`;
       // Markers come last. If the samples of their time are accepted, another writer has continued the series.
       const isMarker = samples[0]?.value === "stale";
-      if (isMarker && series[0]?.samples[0]?.value !== "stale") continue;
+      if (isMarker && written.hasSamples) continue;
       if (reason === "sample-timestamp-too-old")
         throw new OpError("execution", `${text}; ${TOO_OLD_ADVICE}`, { isTooOld: true });
       if (isMarker) continue;
       // Another rule writes the same series, or the last owner of the group was here first.
       const isTaken = reason === "sample-duplicate-timestamp" || reason === "sample-out-of-order";
-      if (isTaken) warnings[0] ??= text;
-      else refusal ??= text;
+      if (isTaken) written.warnings[0] ??= text;
+      else written.refusal ??= text;
     }
-    if (refusal !== undefined) throw new OpError("execution", refusal);
-    return warnings;
   }
 
   #valueFault(value: Point["value"], limits: Limits): string | undefined {

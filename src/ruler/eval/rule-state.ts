@@ -1,9 +1,11 @@
 /** One rule of a running group, and how its state carries over an edit. */
+import type { Work } from "../../base/work.ts";
 import type { Labels } from "../../model/labels.ts";
-import type { Sample } from "../../promql/engine/result-vector.ts";
+import { recordedBytes, textLength } from "../memory.ts";
 import type { Rule } from "../rules/types.ts";
-import { type Alerts, NO_ALERTS } from "./alerts.ts";
+import { type Alerts, bytesOfAlerts, NO_ALERTS } from "./alerts.ts";
 import { labelsKey } from "./label-sets.ts";
+import { ITEMS_PER_STEP } from "./pace.ts";
 
 export interface Outcome {
   readonly timeMs: number;
@@ -35,6 +37,10 @@ export class RuleState {
   needsRestore = false;
   /** The series that need a stale marker when a result lacks them, by `labelsKey`. */
   series: ReadonlyMap<string, Labels> = new Map();
+  /** The alerts whose series were last written. Those series count as if they were in `series`. */
+  writtenAlerts: Alerts["active"] = NO_ALERTS.active;
+  /** What its alerts and series take in the process's account. */
+  memoryBytes = 0;
   /** The latest sample time that it has written. */
   writtenMs = -Infinity;
   /** The last evaluation of the last owner, until `series` has its result. */
@@ -55,10 +61,13 @@ export class RuleState {
   }
 }
 
-export function seriesOf(samples: ReadonlyMap<string, Sample>): Map<string, Labels> {
-  const series = new Map<string, Labels>();
-  for (const [key, { labels }] of samples) series.set(key, labels);
-  return series;
+export function* bytesOfState({ alerts, series }: RuleState): Work<number> {
+  let [bytes, count] = [yield* bytesOfAlerts(alerts), 0];
+  for (const labels of series.values()) {
+    if (++count % ITEMS_PER_STEP === 0) yield;
+    bytes += recordedBytes(textLength(labels));
+  }
+  return bytes;
 }
 
 /** State carries over between rules with the same key. */

@@ -40,6 +40,13 @@ export class Destination {
     return length;
   }
 
+  /** Of the largest queue, since they share their alerts. */
+  get memoryBytes(): number {
+    let bytes = this.#waiting.memoryBytes;
+    for (const sender of this.#senders.values()) bytes = Math.max(bytes, sender.memoryBytes);
+    return bytes;
+  }
+
   add(alerts: readonly QueuedAlert[]): void {
     if (this.#senders.size === 0) this.#waiting.add(alerts);
     for (const sender of this.#senders.values()) sender.add(alerts);

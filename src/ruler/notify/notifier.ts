@@ -1,6 +1,7 @@
 /** Sends the alerts of all tenants to their Alertmanagers. */
 import { LRUCache } from "lru-cache";
 import { errorMessage } from "../../base/errors.ts";
+import { ProcessMemory } from "../../base/process-memory.ts";
 import type { Alertmanagers } from "../../query/rules-service.ts";
 import { AlertmanagerClient } from "./client.ts";
 import { targetsOf } from "./config.ts";
@@ -20,7 +21,7 @@ export class AlertNotifier implements Notifier {
   #isStopped = false;
 
   constructor(options: NotifierOptions, dependencies: NotifierDependencies) {
-    const { clock, random, logger, registry } = dependencies;
+    const { clock, random, logger, registry, memory = new ProcessMemory() } = dependencies;
     this.#dependencies = dependencies;
     // Tenants with the same settings share an OAuth2 token.
     const clients = new LRUCache<string, AlertmanagerClient>({ max: CLIENTS_MAX });
@@ -29,6 +30,7 @@ export class AlertNotifier implements Notifier {
       random,
       logger,
       options,
+      memory,
       metrics: newNotifierMetrics(registry),
       discovery: new Discovery(dependencies),
       clientFor(config) {

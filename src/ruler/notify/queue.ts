@@ -11,10 +11,17 @@ export interface QueuedAlert {
   readonly withdrawn?: AbortSignal | undefined;
 }
 
-export type DropReason = "queue-full" | "expired" | "rejected" | "no-alertmanager" | "shutdown";
+export type DropReason =
+  | "queue-full"
+  | "expired"
+  | "rejected"
+  | "no-alertmanager"
+  | "no-memory"
+  | "shutdown";
 
 /** Characters of JSON. The queues of one tenant share their strings. */
 const QUEUE_SIZE_MAX = 32 << 20;
+const ENTRY_BYTES = 200;
 
 /** With the comma or bracket after it. */
 export function bytesInBody({ json }: QueuedAlert): number {
@@ -34,6 +41,11 @@ export class AlertQueue {
 
   get length(): number {
     return this.#alerts.size;
+  }
+
+  /** An alert has its JSON, and a key that repeats most of it. */
+  get memoryBytes(): number {
+    return 2 * this.#size + ENTRY_BYTES * this.length;
   }
 
   /** `isDraining`: only their size limits them. Or the same alerts would be dropped from each repeat of a large group. */

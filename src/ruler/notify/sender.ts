@@ -62,6 +62,10 @@ export class Sender {
     return this.#queue.length;
   }
 
+  get memoryBytes(): number {
+    return this.#queue.memoryBytes;
+  }
+
   add(alerts: readonly QueuedAlert[]): void {
     this.#queue.add(alerts, this.#failures === 0);
     if (this.#timer === undefined) this.sendNow();

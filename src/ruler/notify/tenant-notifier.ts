@@ -1,5 +1,7 @@
 /** One tenant's Alertmanagers, following the tenant's current settings. */
+import type { ProcessMemory } from "../../base/process-memory.ts";
 import { compileRelabel } from "../../model/relabel.ts";
+import { Claim } from "../memory.ts";
 import type { AlertmanagerClient } from "./client.ts";
 import { placeOf, targetsOf } from "./config.ts";
 import { Destination, distinct } from "./destination.ts";
@@ -11,16 +13,19 @@ import type { AlertmanagerClientConfig, Notification, TenantNotifierConfig } fro
 
 export interface SharedParts
   extends Pick<SenderContext, "clock" | "random" | "logger" | "options" | "metrics"> {
+  readonly memory: ProcessMemory;
   readonly discovery: Discovery;
   readonly clientFor: (config: AlertmanagerClientConfig) => AlertmanagerClient;
 }
 
 const DROP_LOG_INTERVAL_MS = 60_000;
+const LINK_LENGTH_COVERED = 2_000;
 
 export class TenantNotifier {
   readonly #shared: SharedParts;
   readonly #context: Omit<SenderContext, "client">;
   readonly #user: { readonly user: string };
+  readonly #claim: Claim;
   /** By the JSON of their targets. */
   readonly #destinations = new Map<string, Destination>();
   readonly #onEmpty = new Set<() => void>();
@@ -31,6 +36,7 @@ export class TenantNotifier {
 
   constructor(tenant: string, shared: SharedParts) {
     this.#shared = shared;
+    this.#claim = new Claim(shared.memory, "alerts", tenant);
     this.#user = { user: tenant };
     this.#context = {
       ...shared,
@@ -53,7 +59,7 @@ export class TenantNotifier {
     if (json !== this.#configJson) this.#configure(config);
     this.#configJson = json;
     const labelling = this.#labelling;
-    if (labelling !== undefined && this.#destinations.size > 0) {
+    if (labelling !== undefined && this.#destinations.size > 0 && this.#hasRoomFor(alerts)) {
       const now = { wallMs: clock.nowMs(), monotonicMs: clock.monotonicMs() };
       const encoded = alerts
         .flatMap((alert) => encodeAlert(alert, labelling, now) ?? [])
@@ -61,6 +67,16 @@ export class TenantNotifier {
       for (const destination of this.#destinations.values()) destination.add(encoded);
     }
     this.#progress();
+  }
+
+  /** A rule's memory covers its notifications, except for a long link, of which each has a copy. */
+  #hasRoomFor(alerts: readonly Notification[]): boolean {
+    const excess = ({ generatorUrl }: Notification): number =>
+      Math.max(0, generatorUrl.length - LINK_LENGTH_COVERED);
+    const bytes = alerts.reduce((sum, alert) => sum + excess(alert), 0);
+    if (this.#claim.tryAdd(bytes, this.#claim.bytes + bytes)) return true;
+    this.#dropped("no-memory", alerts.length);
+    return false;
   }
 
   /** Resolves when the queues are empty, or after the drain timeout. */
@@ -121,11 +137,13 @@ export class TenantNotifier {
   }
 
   #progress(): void {
-    let [length, alertmanagers] = [0, 0];
+    let [length, bytes, alertmanagers] = [0, 0, 0];
     for (const destination of this.#destinations.values()) {
       length = Math.max(length, destination.length);
+      bytes = Math.max(bytes, destination.memoryBytes);
       alertmanagers += destination.alertmanagers;
     }
+    this.#claim.set(bytes);
     this.#shared.metrics.queueLength.set(this.#user, length);
     this.#shared.metrics.discovered.set(this.#user, alertmanagers);
     if (length === 0) for (const finish of this.#onEmpty) finish();

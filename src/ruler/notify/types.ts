@@ -5,6 +5,7 @@ import type { Clock } from "../../base/clock.ts";
 import type { FileSystem } from "../../base/file-system.ts";
 import type { Logger } from "../../base/logger.ts";
 import type { Network } from "../../base/network.ts";
+import type { ProcessMemory } from "../../base/process-memory.ts";
 import type { Random } from "../../base/random.ts";
 import type { Labels } from "../../model/labels.ts";
 import type { Limits, MetricRelabelConfig } from "../../model/limits.ts";
@@ -110,6 +111,7 @@ export interface NotifierDependencies {
   /** For certificates and token files. */
   readonly fileSystem: FileSystem;
   readonly registry: Registry;
+  readonly memory?: ProcessMemory | undefined;
   /** For `proxyFromEnvironment`. */
   readonly environment?: Environment | undefined;
 }

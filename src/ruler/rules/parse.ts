@@ -105,7 +105,7 @@ const RULE_KEYS = [
   "annotations",
 ] as const;
 /** A rule has about 70. All tenants share the thread that parses. */
-const GROUP_TOKENS_MAX = 100_000;
+export const GROUP_TOKENS_MAX = 100_000;
 /** The stored format has 32 bits for it. */
 const LIMIT_MAX = 2 ** 31 - 1;
 

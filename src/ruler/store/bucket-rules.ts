@@ -2,19 +2,23 @@
 import type { Clock } from "../../base/clock.ts";
 import { errorMessage, OpError } from "../../base/errors.ts";
 import { mapConcurrently } from "../../base/map-concurrently.ts";
+import { ProcessMemory } from "../../base/process-memory.ts";
 import { compareText } from "../../base/text-order.ts";
 import { RULES_FOLDER } from "../../blocks/rule-folder.ts";
 import { parseTenant } from "../../http/tenancy.ts";
 import type { Bucket } from "../../objstore/bucket.ts";
+import type { RuleScope } from "../../rpc/ruler.ts";
+import { Claim, FEWER_GROUPS, GROUP_BYTES, groupBytes, hasRoom } from "../memory.ts";
 import type { RuleGroup } from "../rules/types.ts";
-import { decodeGroup, encodeGroup } from "./group-message.ts";
-import type {
-  GroupName,
-  RuleProblem,
-  RuleSource,
-  RuleWriter,
-  StoredGroup,
-  TenantRules,
+import { decodedBytes, decodeGroup, encodeGroup } from "./group-message.ts";
+import {
+  type GroupName,
+  isInScope,
+  type RuleProblem,
+  type RuleSource,
+  type RuleWriter,
+  type StoredGroup,
+  type TenantRules,
 } from "./source.ts";
 
 interface Listed extends GroupName {
@@ -26,11 +30,19 @@ interface Listed extends GroupName {
 interface Entry extends Listed {
   readonly bytes: Uint8Array | undefined;
   readonly stored: StoredGroup | undefined;
+  /** What `stored` takes. */
+  readonly memoryBytes: number;
   readonly problem?: RuleProblem;
   /** Reads in a row that have timed out. */
   readonly timeouts?: number;
   /** False: it must be read again even if its size and time are the same. */
   readonly isSettled: boolean;
+}
+
+/** What was last read of a tenant's groups, by key. */
+interface Known {
+  readonly entries: Map<string, Entry>;
+  readonly claim: Claim;
 }
 
 const GROUP_BYTES_MAX = 16 << 20;
@@ -46,30 +58,40 @@ export class BucketRules implements RuleSource, RuleWriter {
   readonly #bucket: Bucket;
   readonly #clock: Clock;
   readonly #nameBytesMax: number;
-  /** By tenant and key. */
-  readonly #entries = new Map<string, ReadonlyMap<string, Entry>>();
+  readonly #memory: ProcessMemory;
+  readonly #tenants = new Map<string, Known>();
 
   /** `nameBytesMax`: the longest name of a namespace or group whose key the bucket takes. */
-  constructor(bucket: Bucket, clock: Clock, nameBytesMax: number) {
+  constructor(
+    bucket: Bucket,
+    clock: Clock,
+    nameBytesMax: number,
+    memory: ProcessMemory = new ProcessMemory(),
+  ) {
     this.#bucket = bucket;
     this.#clock = clock;
     this.#nameBytesMax = nameBytesMax;
+    this.#memory = memory;
   }
 
   async loadAll(signal: AbortSignal): Promise<ReadonlyMap<string, TenantRules>> {
     const listed = Map.groupBy(await this.#list(RULES_FOLDER, signal), ({ tenant }) => tenant);
-    for (const tenant of this.#entries.keys()) {
-      if (!listed.has(tenant)) this.#entries.delete(tenant);
-    }
+    for (const tenant of this.#tenants.keys()) if (!listed.has(tenant)) this.#forget(tenant);
+    // If memory runs out, the tenants with the most groups lack some.
+    const smallFirst = [...listed].sort(([, left], [, right]) => left.length - right.length);
     return new Map(
-      await mapConcurrently([...listed], 4, async ([tenant, objects]) => {
+      await mapConcurrently(smallFirst, 4, async ([tenant, objects]) => {
         return [tenant, await this.#read(tenant, objects, signal)] as const;
       }),
     );
   }
 
-  async load(tenant: string, signal: AbortSignal): Promise<TenantRules> {
-    return await this.#read(tenant, await this.#list(keyOf(tenant), signal), signal);
+  async load(tenant: string, signal: AbortSignal, scope?: RuleScope): Promise<TenantRules> {
+    return await this.#read(tenant, await this.#find(tenant, scope, signal), signal, scope);
+  }
+
+  names(tenant: string): Promise<readonly GroupName[]> {
+    return this.#list(keyOf(tenant));
   }
 
   /** Those that have groups. */
@@ -78,11 +100,18 @@ export class BucketRules implements RuleSource, RuleWriter {
   }
 
   async put(tenant: string, namespace: string, group: RuleGroup): Promise<void> {
-    if ([namespace, group.name].some((name) => Buffer.byteLength(name) > this.#nameBytesMax)) {
+    if (!this.#fits(namespace) || !this.#fits(group.name)) {
       const text = `the name of a namespace or group may have at most ${this.#nameBytesMax} bytes in this rule storage`;
       throw new OpError("rule-group-invalid", text);
     }
     const key = keyOf(tenant, namespace, group.name);
+    const before = this.#tenants.get(tenant)?.entries.get(key)?.memoryBytes ?? 0;
+    const addedBytes = groupBytes(group) - before;
+    if (addedBytes > 0 && !hasRoom(this.#memory, "rule-groups", tenant, addedBytes)) {
+      const what = `a group of ${group.rules.length} rules`;
+      const { message } = this.#memory.refusal(tenant, what, FEWER_GROUPS);
+      throw new OpError("rule-group-invalid", message);
+    }
     const createdAtMs = await this.#createdAtMs(tenant, key);
     await this.#bucket.put(key, encodeGroup(tenant, namespace, group, createdAtMs));
   }
@@ -97,15 +126,41 @@ export class BucketRules implements RuleSource, RuleWriter {
       const isTooLarge = error instanceof OpError && error.code === "object-too-large";
       if (bytes === undefined && !isTooLarge) throw error;
       // Rulers still run the last good version of an invalid object.
-      return this.#entries.get(tenant)?.get(key)?.stored?.createdAtMs;
+      return this.#tenants.get(tenant)?.entries.get(key)?.stored?.createdAtMs;
     }
   }
 
   async remove(tenant: string, namespace?: string, name?: string): Promise<number> {
-    const listed = await this.#list(keyOf(tenant, namespace));
-    const doomed = listed.filter((object) => name === undefined || object.name === name);
+    const doomed = await this.#find(
+      tenant,
+      namespace === undefined ? undefined : { namespace, name },
+    );
     await mapConcurrently(doomed, CONCURRENCY, ({ key }) => this.#bucket.delete(key));
     return doomed.length;
+  }
+
+  #fits(name: string): boolean {
+    return Buffer.byteLength(name) <= this.#nameBytesMax;
+  }
+
+  /** One group is found without a listing, which would make storing many of them quadratic. */
+  async #find(
+    tenant: string,
+    scope: RuleScope | undefined,
+    signal?: AbortSignal,
+  ): Promise<Listed[]> {
+    const { namespace, name } = scope ?? {};
+    // The bucket may refuse the key of a longer name, which another program may yet have stored.
+    const isAddressable = namespace !== undefined && this.#fits(namespace);
+    if (!isAddressable || !name || !this.#fits(name)) {
+      const listed = await this.#list(keyOf(tenant, isAddressable ? namespace : undefined), signal);
+      return listed.filter((object) => isInScope(object, scope));
+    }
+    const key = keyOf(tenant, namespace, name);
+    const found = await this.#bucket.attributes(key, signal);
+    if (found === undefined) return [];
+    const { sizeBytes, modifiedMs } = found;
+    return [{ tenant, namespace, name, key, sizeBytes, modifiedMs }];
   }
 
   /** Objects whose key is not that of a group are someone else's. */
@@ -128,22 +183,53 @@ export class BucketRules implements RuleSource, RuleWriter {
     tenant: string,
     listed: readonly Listed[],
     signal: AbortSignal,
+    scope?: RuleScope,
   ): Promise<TenantRules> {
-    const before = this.#entries.get(tenant);
+    const before = this.#tenants.get(tenant)?.entries;
     // One for the tenant, so that timeouts do not add up.
     const late = new AbortController();
     const timeoutsOf = ({ key }: Listed): number => before?.get(key)?.timeouts ?? 0;
     const slowLast = listed.toSorted((left, right) => timeoutsOf(left) - timeoutsOf(right));
+    const added = new Claim(this.#memory, "rule-groups", tenant);
     const entries = await mapConcurrently(slowLast, CONCURRENCY, (object) =>
-      this.#readObject(object, before?.get(object.key), signal, late),
-    );
+      this.#readObject(object, before?.get(object.key), added, signal, late),
+    ).finally(() => added.set(0));
     entries.sort((left, right) => compareText(left.key, right.key));
-    if (entries.length === 0) this.#entries.delete(tenant);
-    else this.#entries.set(tenant, new Map(entries.map((entry) => [entry.key, entry])));
+    this.#remember(tenant, entries, scope);
     return {
       groups: entries.flatMap(({ stored }) => stored ?? []),
       problems: entries.flatMap(({ problem }) => problem ?? []),
     };
+  }
+
+  /** Replaces what is known of the scope. */
+  #remember(tenant: string, entries: readonly Entry[], scope: RuleScope | undefined): void {
+    const known = this.#tenants.get(tenant) ?? {
+      entries: new Map<string, Entry>(),
+      claim: new Claim(this.#memory, "rule-groups", tenant),
+    };
+    let { bytes } = known.claim;
+    const replaced =
+      scope?.name === undefined
+        ? known.entries.values()
+        : [known.entries.get(keyOf(tenant, scope.namespace, scope.name))];
+    for (const entry of replaced) {
+      if (entry === undefined || !isInScope(entry, scope)) continue;
+      known.entries.delete(entry.key);
+      bytes -= entry.memoryBytes;
+    }
+    for (const entry of entries) {
+      known.entries.set(entry.key, entry);
+      bytes += entry.memoryBytes;
+    }
+    known.claim.set(bytes);
+    this.#tenants.set(tenant, known);
+    if (known.entries.size === 0) this.#forget(tenant);
+  }
+
+  #forget(tenant: string): void {
+    this.#tenants.get(tenant)?.claim.set(0);
+    this.#tenants.delete(tenant);
   }
 
   async #get(
@@ -173,6 +259,7 @@ export class BucketRules implements RuleSource, RuleWriter {
   async #readObject(
     object: Listed,
     known: Entry | undefined,
+    added: Claim,
     signal: AbortSignal,
     late: AbortController,
   ): Promise<Entry> {
@@ -181,23 +268,39 @@ export class BucketRules implements RuleSource, RuleWriter {
     if (isSame && known.isSettled) return known;
     const isSettled = Math.abs(this.#clock.nowMs() - modifiedMs) > SETTLE_MS;
     const isTried = !late.signal.aborted;
+    const knownBytes = known?.memoryBytes ?? 0;
+    let addedBytes = 0;
+    const reserve = (bytes: number): void => {
+      const moreBytes = Math.max(0, bytes - knownBytes) - addedBytes;
+      if (!added.tryAdd(moreBytes, bytes)) throw added.refusal("the group", FEWER_GROUPS);
+      addedBytes += moreBytes;
+    };
     try {
+      if (!isSame || known.stored === undefined)
+        reserve(GROUP_BYTES + Math.min(sizeBytes, GROUP_BYTES_MAX));
       const bytes = await this.#get(key, signal, late);
-      if (bytes === undefined) return { ...object, bytes, stored: undefined, isSettled: false };
-      const isUnchanged = known?.bytes !== undefined && Buffer.compare(known.bytes, bytes) === 0;
-      const stored = isUnchanged ? known.stored : decodeAt(key, bytes);
-      return { ...object, bytes, stored, isSettled };
+      if (bytes === undefined)
+        return { ...object, bytes, stored: undefined, memoryBytes: 0, isSettled: false };
+      if (known?.bytes !== undefined && Buffer.compare(known.bytes, bytes) === 0)
+        return { ...object, bytes, stored: known.stored, memoryBytes: knownBytes, isSettled };
+      reserve(GROUP_BYTES + decodedBytes(bytes));
+      const stored = decodeAt(key, bytes);
+      const memoryBytes = groupBytes(stored.group);
+      reserve(memoryBytes);
+      return { ...object, bytes, stored, memoryBytes, isSettled };
     } catch (error) {
+      added.tryAdd(-addedBytes);
       signal.throwIfAborted();
       const names = `group ${JSON.stringify(object.name)} of namespace ${JSON.stringify(object.namespace)}`;
       const message = `cannot read ${names} at ${key}: ${errorMessage(error)}`;
       const isTransient = error instanceof OpError && error.code === "object-storage-unavailable";
       const timeouts = (known?.timeouts ?? 0) + Number(isTried && late.signal.aborted);
-      const problem = { namespace: object.namespace, message, isTransient };
+      const problem = { namespace: object.namespace, name: object.name, message, isTransient };
       return {
         ...object,
         bytes: known?.bytes,
         stored: known?.stored,
+        memoryBytes: knownBytes,
         problem,
         timeouts,
         isSettled: false,

@@ -76,6 +76,9 @@ const ZERO_DELAY = "muninn/ZeroEvaluationDelay";
 /** Followed by Unix milliseconds. */
 const CREATED_AT = "muninn/CreatedAt/";
 
+const FIELD_BYTES = 100;
+const RULE_TAG = (4 << 3) | 2;
+
 export function encodeGroup(
   tenant: string,
   namespace: string,
@@ -109,6 +112,19 @@ export function encodeGroup(
     limit: group.limit,
   };
   return groupType.encode(message).finish();
+}
+
+/** About what `decodeGroup` allocates. An empty rule or label has two bytes, so the size alone does not tell. */
+export function decodedBytes(bytes: Uint8Array, isRule = false): number {
+  const reader = protobuf.Reader.create(bytes);
+  let sum = isRule ? 0 : 2 * bytes.length;
+  while (reader.pos < reader.len) {
+    const tag = reader.uint32();
+    sum += FIELD_BYTES;
+    if (!isRule && tag === RULE_TAG) sum += 2 * FIELD_BYTES + decodedBytes(reader.bytes(), true);
+    else reader.skipType(tag & 7);
+  }
+  return sum;
 }
 
 /** Throws an Error on malformed bytes. */

@@ -4,12 +4,21 @@ import type { FileSystem } from "../../base/file-system.ts";
 import type { Logger } from "../../base/logger.ts";
 import type { MountRecord } from "../../base/mount-record.ts";
 import { MountWatch } from "../../base/mount-watch.ts";
+import { ProcessMemory } from "../../base/process-memory.ts";
 import { parseTenant } from "../../http/tenancy.ts";
 import type { LimitsSource } from "../../model/limits.ts";
 import { parseOptions } from "../../query/planning.ts";
+import type { RuleScope } from "../../rpc/ruler.ts";
+import { Claim, FEWER_GROUPS, groupBytes } from "../memory.ts";
 import type { RuleParser } from "../rules/parse-thread.ts";
 import { RULE_FILE_BYTES_MAX } from "../rules/yaml-tree.ts";
-import { type RuleSource, type StoredGroup, storedGroup, type TenantRules } from "./source.ts";
+import {
+  isInScope,
+  type RuleSource,
+  type StoredGroup,
+  storedGroup,
+  type TenantRules,
+} from "./source.ts";
 
 interface Content {
   readonly bytes: Uint8Array;
@@ -23,7 +32,17 @@ interface File {
   /** The version of the limits with which `seen` was parsed; undefined: not yet. */
   readonly parsedWith: number | undefined;
   readonly groups: readonly StoredGroup[];
+  /** What `groups` take. */
+  readonly memoryBytes: number;
   readonly problem: string | undefined;
+  /** Set if `seen` was refused for lack of memory: how much more it needs. */
+  readonly wantedBytes?: number;
+}
+
+interface Extras {
+  readonly logger?: Logger;
+  readonly record?: MountRecord;
+  readonly memory?: ProcessMemory | undefined;
 }
 
 type Files = ReadonlyMap<string, File>;
@@ -42,6 +61,8 @@ export class LocalRules implements RuleSource {
   readonly #limits: LimitsSource;
   readonly #parser: RuleParser;
   #tenants: ReadonlyMap<string, Files> = new Map();
+  readonly #memory: ProcessMemory;
+  readonly #claims = new Map<string, Claim>();
   #polls = 0;
   readonly #mount: MountWatch;
   readonly #tenantMounts = new Map<string, MountWatch>();
@@ -54,8 +75,9 @@ export class LocalRules implements RuleSource {
     files: FileSystem,
     limits: LimitsSource,
     parser: RuleParser,
-    { logger, record }: { readonly logger?: Logger; readonly record?: MountRecord } = {},
+    { logger, record, memory = new ProcessMemory() }: Extras = {},
   ) {
+    this.#memory = memory;
     this.#mount = new MountWatch(files, directory, { record, isEdited: true });
     this.#logger = logger;
     this.#parser = parser;
@@ -74,9 +96,12 @@ export class LocalRules implements RuleSource {
       this.#skip(`${this.#directory}/${name}`, "its name is not a tenant ID");
     const tenants = new Map<string, Files>();
     for (const tenant of new Set([...names, ...this.#tenants.keys()])) {
-      const files = await this.#poll(tenant);
+      const claim = this.#claims.get(tenant) ?? new Claim(this.#memory, "rule-groups", tenant);
+      this.#claims.set(tenant, claim);
+      const files = await this.#poll(tenant, claim);
+      claim.set(files.values().reduce((sum, { memoryBytes }) => sum + memoryBytes, 0));
       if (files.size > 0) tenants.set(tenant, files);
-      else this.#tenantMounts.delete(tenant);
+      else for (const byTenant of [this.#tenantMounts, this.#claims]) byTenant.delete(tenant);
     }
     this.#tenants = tenants;
     this.lastPoll = new Map([...tenants].map(([tenant, files]) => [tenant, rulesOf(files)]));
@@ -88,16 +113,20 @@ export class LocalRules implements RuleSource {
   }
 
   /** As of the last poll. */
-  async load(tenant: string): Promise<TenantRules> {
+  async load(tenant: string, _signal?: AbortSignal, scope?: RuleScope): Promise<TenantRules> {
     if (this.lastPoll === undefined)
       throw new OpError(
         "ruler-unavailable",
         "the rule files have not been listed yet; see the ruler's log",
       );
-    return rulesOf(this.#tenants.get(tenant) ?? new Map());
+    const { groups, problems } = rulesOf(this.#tenants.get(tenant) ?? new Map());
+    return {
+      groups: groups.filter((one) => isInScope(one, scope)),
+      problems: problems.filter((one) => isInScope(one, scope)),
+    };
   }
 
-  async #poll(tenant: string): Promise<Files> {
+  async #poll(tenant: string, claim: Claim): Promise<Files> {
     const before = new Map(this.#tenants.get(tenant));
     before.delete("");
     let names: string[];
@@ -108,7 +137,7 @@ export class LocalRules implements RuleSource {
     }
     const files = new Map<string, File>();
     for (const name of new Set([...names, ...before.keys()])) {
-      const file = await this.#pollFile(tenant, name, before.get(name));
+      const file = await this.#pollFile(tenant, name, before.get(name), claim);
       if (file !== undefined) files.set(name, file);
     }
     return files;
@@ -140,6 +169,7 @@ export class LocalRules implements RuleSource {
     tenant: string,
     name: string,
     known: File | undefined,
+    claim: Claim,
   ): Promise<File | undefined> {
     const fileName = `${this.#directory}/${tenant}/${name}`;
     let seen: Content | undefined;
@@ -158,19 +188,27 @@ export class LocalRules implements RuleSource {
       return undefined;
     }
     const parsedWith = this.#limits.version;
-    if (known?.parsedWith === parsedWith) return { ...known, seen };
+    const last = { groups: known?.groups ?? [], memoryBytes: known?.memoryBytes ?? 0 };
+    const mayFitNow = (known?.wantedBytes ?? Infinity) <= this.#memory.roomFor(tenant);
+    if (known?.parsedWith === parsedWith && !mayFitNow) return { ...known, seen };
     const limits = this.#limits.forTenant(tenant);
     const { nameValidationScheme } = limits;
     const options = { fileName, nameValidationScheme, parseOptions: parseOptions(limits) };
     const parsed = await this.#parser.file(seen.bytes, options);
     if (!parsed.ok) {
-      return { seen, parsedWith, groups: known?.groups ?? [], problem: parsed.problems.join("; ") };
+      return { seen, parsedWith, ...last, problem: parsed.problems.join("; ") };
+    }
+    const memoryBytes = parsed.value.reduce((sum, group) => sum + groupBytes(group), 0);
+    const wantedBytes = memoryBytes - last.memoryBytes;
+    if (!claim.tryAdd(wantedBytes, memoryBytes)) {
+      const { message } = claim.refusal(`${parsed.value.length} rule groups`, FEWER_GROUPS);
+      return { seen, parsedWith, ...last, wantedBytes, problem: `${fileName}: ${message}` };
     }
     const { warnings } = parsed;
     if (warnings.length > 0)
       this.#logger?.warn({ warnings }, "a rule file is loaded with warnings");
     const groups = parsed.value.map((group) => storedGroup(tenant, name, group));
-    return { seen, parsedWith, groups, problem: undefined };
+    return { seen, parsedWith, groups, memoryBytes, problem: undefined };
   }
 
   #skip(path: string, reason: string): void {
@@ -188,7 +226,7 @@ export class LocalRules implements RuleSource {
       if (isDirectory) return undefined;
       if (cached?.modifiedMs === modifiedMs && cached.bytes.length === sizeBytes) return cached;
       if (sizeBytes <= RULE_FILE_BYTES_MAX)
-        return { bytes: await this.#files.readFile(path), modifiedMs };
+        return { bytes: await this.#files.readFile(path, RULE_FILE_BYTES_MAX), modifiedMs };
     } catch (error) {
       if (!isMissing(error)) throw error;
       await this.#mustNotBeLink(path);
@@ -198,7 +236,13 @@ export class LocalRules implements RuleSource {
   }
 }
 
-const NO_FILE: File = { seen: undefined, parsedWith: undefined, groups: [], problem: undefined };
+const NO_FILE: File = {
+  seen: undefined,
+  parsedWith: undefined,
+  groups: [],
+  memoryBytes: 0,
+  problem: undefined,
+};
 
 function rulesOf(files: Files): TenantRules {
   return {

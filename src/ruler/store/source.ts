@@ -1,5 +1,6 @@
 /** Where rule groups come from. */
 import { createHash } from "node:crypto";
+import type { RuleScope } from "../../rpc/ruler.ts";
 import type { RuleGroup } from "../rules/types.ts";
 
 export interface GroupName {
@@ -25,6 +26,8 @@ export interface TenantRules {
 
 export interface RuleProblem {
   readonly namespace: string;
+  /** Of the group. Absent: the problem is with a file. */
+  readonly name?: string;
   readonly message: string;
   /** Storage has failed, so the next read may succeed. */
   readonly isTransient?: boolean;
@@ -35,7 +38,7 @@ export interface RuleSource {
   loadAll(signal: AbortSignal): Promise<ReadonlyMap<string, TenantRules>>;
   /** The next `loadAll` does not rely on modification times. */
   readFullyNext?(): void;
-  load(tenant: string, signal: AbortSignal): Promise<TenantRules>;
+  load(tenant: string, signal: AbortSignal, scope?: RuleScope): Promise<TenantRules>;
   /** Of a source whose `loadAll` is a poll, which only the catalog may make. Undefined before the first. */
   readonly lastPoll?: ReadonlyMap<string, TenantRules> | undefined;
   /** Absent: the source is read-only. */
@@ -43,10 +46,20 @@ export interface RuleSource {
 }
 
 export interface RuleWriter {
+  /** Lists the tenant's groups without reading them. */
+  names(tenant: string): Promise<readonly GroupName[]>;
   /** Creates a group, or edits the one with its name. */
   put(tenant: string, namespace: string, group: RuleGroup): Promise<void>;
   /** Deletes one group, a namespace or all of a tenant's groups. Returns how many there were. */
   remove(tenant: string, namespace?: string, name?: string): Promise<number>;
+}
+
+export function isInScope(
+  { namespace, name }: Pick<RuleProblem, "namespace" | "name">,
+  scope: RuleScope | undefined,
+): boolean {
+  if (scope === undefined) return true;
+  return namespace === scope.namespace && (name === undefined || (scope.name ?? name) === name);
 }
 
 const HASH_LENGTH = 32;

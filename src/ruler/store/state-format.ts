@@ -1,6 +1,9 @@
 /** What a ruler stores so that another can continue its work (docs/internals/formats/ruler.md). */
 import * as z from "zod";
-import type { Labels } from "../../model/labels.ts";
+import { jsonParts } from "../../base/json-parts.ts";
+import type { Work } from "../../base/work.ts";
+import type { Label, Labels } from "../../model/labels.ts";
+import { parseItems } from "./alert-json.ts";
 
 /** Resolved if it has `resolvedAtMs`, else firing if it has `firedAtMs`, else pending. */
 export interface StoredAlert {
@@ -48,30 +51,32 @@ export type Progress = ReadonlyMap<string, Cursor>;
 /** A stored time that is further in the future is from a wrong clock. */
 export const CLOCK_AHEAD_MS_MAX: number = 2 * 60_000;
 
-const labels = z.array(z.object({ name: z.string(), value: z.string() }));
+const label = z.object({ name: z.string(), value: z.string() });
+const labels = z.array(label);
 const time = z.int();
 
-const alertState = z.object({
+const storedAlert = z.object({
+  labels,
+  annotations: labels,
+  value: z.string(),
+  activeAtMs: time,
+  firedAtMs: time.optional(),
+  resolvedAtMs: time.optional(),
+  keepFiringSinceMs: time.optional(),
+  expiresAtMs: time.optional(),
+});
+
+/** With indexes in place of the items of lists: see `parseItems`. */
+const outline = z.object({
   version: z.literal(1),
   evaluatedAtMs: time,
   rules: z.array(
     z.object({
       name: z.string(),
-      labels,
+      labels: z.array(z.int()),
       expr: z.string().optional(),
       evaluatedAtMs: time.optional(),
-      alerts: z.array(
-        z.object({
-          labels,
-          annotations: labels,
-          value: z.string(),
-          activeAtMs: time,
-          firedAtMs: time.optional(),
-          resolvedAtMs: time.optional(),
-          keepFiringSinceMs: time.optional(),
-          expiresAtMs: time.optional(),
-        }),
-      ),
+      alerts: z.array(z.int()),
     }),
   ),
 });
@@ -85,14 +90,37 @@ const progress = z.object({
   alerts: z.record(z.string(), z.number()).optional(),
 });
 
-export function encodeAlertState(state: AlertState): Uint8Array {
-  return Buffer.from(JSON.stringify({ version: 1, ...state }));
+export function* encodeAlertState(state: AlertState): Work<Uint8Array> {
+  return Buffer.concat(yield* jsonParts({ version: 1, ...state }, ["rules", "alerts"]));
 }
 
 /** The decoders throw an Error on anything else than this version's JSON. */
-export function decodeAlertState(bytes: Uint8Array): AlertState {
-  const { version: _, ...state } = alertState.parse(JSON.parse(new TextDecoder().decode(bytes)));
-  return state;
+export function* decodeAlertState(bytes: Uint8Array): Work<AlertState> {
+  const items: unknown[] = [];
+  const alerts = new Map<number, StoredAlert>();
+  // Alerts share equal labels, as they did before they were stored.
+  const pairs = new Map<string, Map<string, Label>>();
+  const shared = (one: Label): Label => {
+    const byValue = pairs.get(one.name) ?? new Map<string, Label>();
+    pairs.set(one.name, byValue);
+    if (!byValue.has(one.value)) byValue.set(one.value, one);
+    return byValue.get(one.value) ?? one;
+  };
+  const rest = yield* parseItems(bytes, (item) => {
+    if (!Object.hasOwn(item as object, "activeAtMs")) return void items.push(item);
+    const alert = storedAlert.parse(item);
+    alert.labels = alert.labels.map(shared);
+    alerts.set(items.push(undefined) - 1, alert);
+  });
+  const { evaluatedAtMs, rules } = outline.parse(rest);
+  return {
+    evaluatedAtMs,
+    rules: rules.map((rule) => ({
+      ...rule,
+      labels: rule.labels.map((at) => label.parse(items[at])),
+      alerts: rule.alerts.map((at) => alerts.get(at) ?? storedAlert.parse(items[at])),
+    })),
+  };
 }
 
 /** Joins text, because objects with thousands of keys would hold the thread several times as long. */

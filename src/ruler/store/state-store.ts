@@ -3,11 +3,15 @@
  * without the bucket.
  */
 import type { Clock, Timer } from "../../base/clock.ts";
+import { OpError } from "../../base/errors.ts";
 import type { Logger } from "../../base/logger.ts";
 import { mapConcurrently } from "../../base/map-concurrently.ts";
+import { ProcessMemory } from "../../base/process-memory.ts";
 import { QueryGate } from "../../base/query-gate.ts";
 import { Serial } from "../../base/serial.ts";
 import type { Bucket } from "../../objstore/bucket.ts";
+import { paced } from "../eval/pace.ts";
+import { Claim } from "../memory.ts";
 import {
   type AlertState,
   CLOCK_AHEAD_MS_MAX,
@@ -23,19 +27,26 @@ export interface StateStoreDependencies {
   readonly bucket: Bucket;
   readonly clock: Clock;
   readonly logger: Logger;
+  readonly memory?: ProcessMemory | undefined;
   readonly onFailure: () => void;
 }
 
 export interface StoredAlerts {
-  /** Undefined if the object is missing or invalid, or belongs to a deleted group. */
+  /** Undefined if the object is missing, invalid or too large for the memory, or belongs to a deleted group. */
   readonly state: AlertState | undefined;
   readonly exists: boolean;
+  readonly lacksMemory?: true;
 }
 
 const ROOT = "__mimir_cluster/muninn-ruler/";
 const ALERTS = `${ROOT}alerts/`;
 const PROGRESS = `${ROOT}progress/`;
-const OBJECT_BYTES_MAX = 256 << 20;
+/** Of a ruler's cursors: about 100,000 groups. */
+const PROGRESS_BYTES_MAX = 64 << 20;
+/** Alerts up to this size are read without asking for their size first. */
+const SMALL_OBJECT_BYTES = 256 * 1024;
+/** The memory for each byte of stored alerts, while they are read. */
+const DECODED_BYTES = 4;
 const READ_TIMEOUT_MS = 30_000;
 /** A short timeout, because notifications wait for the write. */
 const WRITE_TIMEOUT_MS = 5_000;
@@ -51,6 +62,7 @@ const LOG_PERIOD_MS = 60_000;
 
 export class StateStore {
   readonly #deps: StateStoreDependencies;
+  readonly #memory: ProcessMemory;
   readonly #ownKey: string;
   readonly #keptMs: number;
   /** A group waits for one call at a time, so the number of groups bounds the queue. */
@@ -77,6 +89,7 @@ export class StateStore {
   /** `keptMs`: how long progress is of use. */
   constructor(rulerId: string, keptMs: number, deps: StateStoreDependencies) {
     this.#deps = deps;
+    this.#memory = deps.memory ?? new ProcessMemory();
     this.#ownKey = `${PROGRESS}${encodeURIComponent(rulerId)}.json`;
     this.#keptMs = keptMs;
   }
@@ -88,12 +101,42 @@ export class StateStore {
     timeoutMs: number = READ_TIMEOUT_MS,
   ): Promise<StoredAlerts | undefined> {
     return this.#call(`read the alerts of ${id}`, timeoutMs, signal, async (limited) => {
-      const key = `${ALERTS}${id}.json`;
-      const bytes = await this.#deps.bucket.get(key, OBJECT_BYTES_MAX, limited);
-      const state = bytes && this.#decode(key, bytes, decodeAlertState);
-      const isLeftOver = state !== undefined && this.#isOfRemoved(id, state.evaluatedAtMs);
-      return { state: isLeftOver ? undefined : state, exists: bytes !== undefined };
+      const claim = new Claim(this.#memory, "alerts", id.slice(0, id.indexOf("/")));
+      try {
+        return await this.#readAlerts(id, claim, limited);
+      } finally {
+        claim.set(0);
+      }
     });
+  }
+
+  async #readAlerts(id: string, claim: Claim, signal: AbortSignal): Promise<StoredAlerts> {
+    const { bucket, clock } = this.#deps;
+    const key = `${ALERTS}${id}.json`;
+    let bytes: Uint8Array | undefined;
+    let sizeBytes: number;
+    try {
+      bytes = await bucket.get(key, SMALL_OBJECT_BYTES, signal);
+      if (bytes === undefined) return { state: undefined, exists: false };
+      sizeBytes = bytes.length;
+    } catch (error) {
+      if (!(error instanceof OpError && error.code === "object-too-large")) throw error;
+      sizeBytes = (await bucket.attributes(key, signal))?.sizeBytes ?? 0;
+    }
+    if (!claim.tryAdd(DECODED_BYTES * sizeBytes)) {
+      const what = `${sizeBytes} bytes of stored alerts`;
+      this.#report(claim.refusal(what, "narrow the group's rules"), `load ${key}`);
+      return { state: undefined, exists: true, lacksMemory: true };
+    }
+    bytes ??= await bucket.get(key, 2 * sizeBytes, signal);
+    if (bytes === undefined) return { state: undefined, exists: false };
+    const state = await paced(decodeAlertState(bytes), clock, signal).catch((error: unknown) => {
+      signal.throwIfAborted();
+      this.#report(error, `decode ${key}`);
+      return undefined;
+    });
+    const isLeftOver = state !== undefined && this.#isOfRemoved(id, state.evaluatedAtMs);
+    return { state: isLeftOver ? undefined : state, exists: true };
   }
 
   /** Writes a group's alerts, or deletes them if `state` is undefined. Resolves to whether that succeeded. */
@@ -102,11 +145,12 @@ export class StateStore {
     state: AlertState | undefined,
     signal: AbortSignal,
   ): Promise<boolean> {
-    const { bucket } = this.#deps;
+    const { bucket, clock } = this.#deps;
     const key = `${ALERTS}${id}.json`;
+    const bytes = state && (await paced(encodeAlertState(state), clock));
     const write = async (limited: AbortSignal): Promise<true> => {
-      if (state === undefined) await bucket.delete(key);
-      else await bucket.put(key, encodeAlertState(state), limited);
+      if (bytes === undefined) await bucket.delete(key);
+      else await bucket.put(key, bytes, limited);
       return true;
     };
     return (
@@ -150,10 +194,10 @@ export class StateStore {
     };
     const read = await mapConcurrently(listed, CONCURRENCY, ({ key }) =>
       this.#call(`read ${key}`, READ_TIMEOUT_MS, signal, async (limited) => {
-        const bytes = await bucket.get(key, OBJECT_BYTES_MAX, limited);
+        const bytes = await bucket.get(key, PROGRESS_BYTES_MAX, limited);
         // The next flush replaces the object of this ruler's last run.
         const isInherited = key === this.#ownKey && !this.#isOwnRead;
-        for (const [id, cursor] of (bytes && this.#decode(key, bytes, decodeProgress)) ?? []) {
+        for (const [id, cursor] of (bytes && this.#decodeProgress(key, bytes)) ?? []) {
           if (isInherited && !this.#progress.has(id)) this.#progress.set(id, cursor);
           add(id, cursor);
         }
@@ -167,13 +211,9 @@ export class StateStore {
   }
 
   /** Decodes an object, or logs why it is invalid. That does not fail the read, since a retry would not repair it. */
-  #decode<Value>(
-    key: string,
-    bytes: Uint8Array,
-    decode: (bytes: Uint8Array) => Value,
-  ): Value | undefined {
+  #decodeProgress(key: string, bytes: Uint8Array): Progress | undefined {
     try {
-      return decode(bytes);
+      return decodeProgress(bytes);
     } catch (err) {
       this.#report(err, `decode ${key}`);
       return undefined;
@@ -223,7 +263,7 @@ export class StateStore {
       // The group may have been created again, on any ruler.
       const read = await this.readAlerts(id, signal);
       if (read === undefined) return;
-      const isLeftOver = read.exists && read.state === undefined;
+      const isLeftOver = read.exists && read.state === undefined && !read.lacksMemory;
       if (isLeftOver && !(await this.writeAlerts(id, undefined, signal))) return;
       this.#undeleted.delete(id);
     }

@@ -4,7 +4,7 @@ import { NotationError } from "../../promql/notation/numbers.ts";
 import { type NotedSeries, parseSeries, type SeriesValue } from "../../promql/notation/series.ts";
 import { labelsKey } from "../eval/label-sets.ts";
 import type { RuleTest } from "./test-file.ts";
-import type { TestStorage } from "./test-storage.ts";
+import { SAMPLES_MAX, type TestStorage } from "./test-storage.ts";
 
 /** Ends one test. The message begins with the place. */
 export class TestError extends Error {
@@ -37,10 +37,24 @@ export class InputSeries {
     }
   }
 
+  /** Throws a TestError if the series have too many values up to this time. */
+  checkSize(untilMs: number): void {
+    const end = this.#countUntil(untilMs);
+    const count = this.#series.values().reduce((sum, one) => sum + Math.min(one.count, end), 0);
+    if (count <= SAMPLES_MAX) return;
+    throw new TestError(
+      `${this.#test.place}: the input series have ${count} values up to the last eval_time, more than ${SAMPLES_MAX}; lengthen interval, or shorten eval_time`,
+    );
+  }
+
+  #countUntil(timeMs: number): number {
+    return Math.floor((timeMs - this.#test.startMs) / this.#test.intervalMs) + 1;
+  }
+
   /** Throws a TestError. */
   storeUntil(timeMs: number, storage: TestStorage): void {
     const { startMs, intervalMs } = this.#test;
-    const end = Math.floor((timeMs - startMs) / intervalMs) + 1;
+    const end = this.#countUntil(timeMs);
     for (const { labels: given, values, place } of this.#series.values()) {
       const labels = given.filter(({ value }) => value !== "");
       for (let at = this.#next; at < end; at++) {

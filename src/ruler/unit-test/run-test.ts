@@ -19,6 +19,11 @@ export interface TestContext extends GroupContext, Omit<QuerySettings, "subquery
   readonly debug?: ((line: string) => void) | undefined;
 }
 
+/** Two years at one a minute. */
+export const TEST_TIMES_MAX = 1_100_000;
+/** Times by rules. */
+export const TEST_EVALUATIONS_MAX = 20_000_000;
+
 /** Runs a test and returns its failures. Each begins with its place, and may have several lines. */
 export async function runTest(test: RuleTest, context: TestContext): Promise<string[]> {
   const { file, debug } = context;
@@ -55,6 +60,14 @@ async function evaluateRules(
   const lastMs = maxOf(
     [...test.alertCases, ...test.exprCases, { atMs: 0 }].map(({ atMs }) => atMs),
   );
+  const times = Math.floor(lastMs / stepMs) + 1;
+  const rules = context.groups.reduce((sum, group) => sum + group.rules.length, 0);
+  if (times > TEST_TIMES_MAX || times * rules > TEST_EVALUATIONS_MAX) {
+    throw new TestError(
+      `${test.place}: the test would evaluate ${rules} rules ${times} times, and the limit is ${TEST_TIMES_MAX} times and ${TEST_EVALUATIONS_MAX} evaluations; lengthen evaluation_interval, or shorten eval_time`,
+    );
+  }
+  input.checkSize(test.startMs + lastMs);
   // A case between two evaluations sees the earlier one.
   const alertCases = Map.groupBy(test.alertCases, ({ atMs }) => atMs - (atMs % stepMs));
   for (let atMs = 0; atMs <= lastMs; atMs += stepMs) {

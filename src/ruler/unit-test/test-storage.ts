@@ -31,7 +31,9 @@ interface Series {
   readonly values: Point["value"][];
 }
 
-const SAMPLES_MAX = 20_000_000;
+/** A histogram counts as `HISTOGRAM_SAMPLES` and its buckets. */
+export const SAMPLES_MAX = 20_000_000;
+const HISTOGRAM_SAMPLES = 20;
 const QUERY_LIMITS = { samplesMax: 50_000_000 };
 
 /** The kernels are shared by all tests: they keep nothing between queries, and are slow to create. */
@@ -66,7 +68,11 @@ export class TestStorage {
       if (valueText(last) === valueText(value)) return undefined;
       return `${formatLabels(labels)} already has the value ${valueText(last)} at this time`;
     }
-    if (++this.#sampleCount > SAMPLES_MAX) return `the test has over ${SAMPLES_MAX} samples`;
+    this.#sampleCount +=
+      typeof value === "object"
+        ? HISTOGRAM_SAMPLES + value.positiveBuckets.length + value.negativeBuckets.length
+        : 1;
+    if (this.#sampleCount > SAMPLES_MAX) return `the test has over ${SAMPLES_MAX} samples`;
     series.timesMs.push(timeMs);
     series.values.push(value);
     return undefined;

@@ -1,8 +1,12 @@
 /** Reads meta.json: the names of Prometheus and Thanos for what block-meta.ts describes. */
+
 import * as z from "zod";
+import { listOf, parseBoundedJson } from "../../base/bounded-json.ts";
 import { CorruptionError } from "../../base/errors.ts";
 import type { AppliedEdits, BlockMeta, BlockOrigin, ThanosSection } from "./block-meta.ts";
 import { META_VERSION, ORIGIN_VERSION } from "./format-block-meta.ts";
+
+export const META_MAX_BYTES: number = 16 << 20;
 
 /** Go writes "null" for an empty list or map. */
 function nullable<Schema extends z.ZodType>(schema: Schema) {
@@ -17,7 +21,7 @@ const thanosSchema = z.object({
   labels: nullable(z.record(z.string(), z.string())),
   downsample: nullable(z.object({ resolution: count })),
   source: z.string().optional(),
-  files: nullable(z.array(z.object({ rel_path: z.string(), size_bytes: count.optional() }))),
+  files: nullable(listOf(z.object({ rel_path: z.string(), size_bytes: count.optional() }))),
   index_stats: nullable(
     z.object({ series_max_size: count.optional(), chunk_max_size: count.optional() }),
   ),
@@ -26,10 +30,10 @@ const thanosSchema = z.object({
 
 export const editsSchema = z
   .object({
-    deletions: z.array(z.string()),
+    deletions: listOf(z.string()),
     expiry: z
       .object({
-        rules: z.array(z.object({ selector: z.string(), expired: z.boolean() })),
+        rules: listOf(z.object({ selector: z.string(), expired: z.boolean() })),
         others_expired: z.boolean(),
       })
       .optional(),
@@ -47,11 +51,11 @@ export const editsSchema = z
   );
 
 const recordSchema = z.object({
-  inputs: z.array(z.string()),
-  ancestors: z.array(z.string()),
-  replaces: z.array(z.string()),
+  inputs: listOf(z.string()),
+  ancestors: listOf(z.string()),
+  replaces: listOf(z.string()),
   edits: editsSchema,
-  cuts: z.array(z.string()).optional(),
+  cuts: listOf(z.string()).optional(),
   contents: z.record(z.string(), z.string()).optional(),
 });
 
@@ -61,14 +65,16 @@ const memberSchema = recordSchema.extend({
   maxTime: time,
   source: z.string(),
   level: count,
-  sources: z.array(z.string()),
-  hints: z.array(z.string()),
+  sources: listOf(z.string()),
+  hints: listOf(z.string()),
 });
 
 const originSchema = recordSchema.extend({
   version: z.literal(ORIGIN_VERSION),
   block: z.string(),
-  members: z.array(memberSchema).min(1).optional(),
+  members: listOf(memberSchema)
+    .refine((all) => all.length > 0)
+    .optional(),
 });
 
 const metaSchema = z.object({
@@ -88,9 +94,9 @@ const metaSchema = z.object({
   compaction: nullable(
     z.object({
       level: nullable(count),
-      sources: nullable(z.array(z.string())),
-      parents: nullable(z.array(z.object({ ulid: z.string(), minTime: time, maxTime: time }))),
-      hints: nullable(z.array(z.string())),
+      sources: nullable(listOf(z.string())),
+      parents: nullable(listOf(z.object({ ulid: z.string(), minTime: time, maxTime: time }))),
+      hints: nullable(listOf(z.string())),
     }),
   ),
   thanos: nullable(thanosSchema),
@@ -163,7 +169,7 @@ function readRecord(record: z.infer<typeof recordSchema>): BlockOrigin {
 
 function parseJson(bytes: Uint8Array, file: string): unknown {
   try {
-    return JSON.parse(new TextDecoder().decode(bytes));
+    return parseBoundedJson(bytes);
   } catch (error) {
     throw new CorruptionError(`not JSON: ${String(error)}`, { file, offsetBytes: 0 });
   }

@@ -2,7 +2,7 @@ import { type ByteSource, checkRange } from "../../base/byte-source.ts";
 import type { FileHandle, FileSystem } from "../../base/file-system.ts";
 import { Block, type BlockOptions } from "./block.ts";
 import { CHUNKS_DIRECTORY, INDEX_FILE, META_FILE, TOMBSTONES_FILE } from "./block-files.ts";
-import { parseBlockMeta } from "./block-meta-json.ts";
+import { META_MAX_BYTES, parseBlockMeta } from "./block-meta-json.ts";
 import { openCheckedHeader } from "./checked-header.ts";
 import { parseTombstones, type Tombstones } from "./tombstones.ts";
 
@@ -21,7 +21,7 @@ export async function openLocalBlock(
   }: Omit<BlockOptions, "header"> & { readonly staysOpen?: boolean } = {},
 ): Promise<LocalBlock> {
   const metaFile = `${directory}/${META_FILE}`;
-  const meta = parseBlockMeta(await fileSystem.readFile(metaFile), metaFile);
+  const meta = parseBlockMeta(await fileSystem.readFile(metaFile, META_MAX_BYTES), metaFile);
   const handles: FileHandle[] = [];
   const close = async (): Promise<void> => {
     await Promise.all(handles.map((handle) => handle.close()));

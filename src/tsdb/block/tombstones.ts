@@ -50,7 +50,11 @@ export function remainingRanges(
 }
 
 /** Throws a CorruptionError that names `file`. */
-export function parseTombstones(bytes: Uint8Array, file: string): Tombstones {
+export function parseTombstones(
+  bytes: Uint8Array,
+  file: string,
+  rangesMax: number = MAP_ENTRIES_MAX,
+): Tombstones {
   const reader = new SectionReader(bytes, file, 0);
   if (reader.uint32() !== TOMBSTONES_MAGIC) reader.fail("not a tombstones file", 0);
   const version = reader.byte();
@@ -59,19 +63,26 @@ export function parseTombstones(bytes: Uint8Array, file: string): Tombstones {
   }
   const begin = reader.at;
   const ranges = new Map<number, TimeRange[]>();
+  // Each range has three varints, whose last bytes are below 128.
+  let ends = 0;
+  for (let at = begin; at < bytes.length - 4; at++) if ((bytes[at] as number) < 128) ends++;
+  if (ends > 3 * rangesMax) {
+    const cure =
+      rangesMax < MAP_ENTRIES_MAX
+        ? "apply them with muninn tool block rewrite"
+        : "run Prometheus' clean_tombstones on the block";
+    reader.fail(`tombstones for over ${rangesMax} ranges are not supported: ${cure}`);
+  }
   while (reader.left > 4) {
     const ref = reader.uvarint();
     const range = { minTimeMs: reader.varint(), maxTimeMs: reader.varint() };
     const known = ranges.get(ref);
     if (known !== undefined) known.push(range);
-    else if (ranges.size < MAP_ENTRIES_MAX) ranges.set(ref, [range]);
-    else
-      reader.fail(
-        "tombstones for over 2^24 series are not supported: run Prometheus' clean_tombstones on the block",
-      );
+    else ranges.set(ref, [range]);
   }
   reader.checksum(begin, "the tombstones");
-  return new Map([...ranges].map(([ref, all]) => [ref, joinedRanges(all)]));
+  for (const [ref, all] of ranges) if (all.length > 1) ranges.set(ref, joinedRanges(all));
+  return ranges;
 }
 
 export function formatTombstones(tombstones: Tombstones): Uint8Array {

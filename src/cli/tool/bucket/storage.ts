@@ -1,7 +1,8 @@
 /** Opens the bucket that the server's flags name, for a tool that runs without a server. */
+
 import { dirname } from "node:path";
 import { errorMessage, OpError } from "../../../base/errors.ts";
-import { decodeText } from "../../../base/file-text.ts";
+import { decodeText, NAMED_FILE_BYTES_MAX } from "../../../base/file-text.ts";
 import type { Logger } from "../../../base/logger.ts";
 import type { Config } from "../../../config/config.ts";
 import { loadConfig } from "../../../config/load.ts";
@@ -53,7 +54,8 @@ export async function withStorage(
 export async function configOf(argv: readonly string[], machine: CommandMachine): Promise<Config> {
   const loaded = await loadConfig({
     argv,
-    readFile: async (path) => decodeText(await machine.fileSystem.readFile(path)),
+    readFile: async (path) =>
+      decodeText(await machine.fileSystem.readFile(path, NAMED_FILE_BYTES_MAX)),
     env: machine.env,
     disk: machine.fileSystem,
   });

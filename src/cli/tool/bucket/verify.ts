@@ -10,7 +10,7 @@ import { listTenants } from "../../../blocks/tenants.ts";
 import { verifyOpenBlock } from "../../../compactor/jobs/verify-block.ts";
 import type { Bucket } from "../../../objstore/bucket.ts";
 import { TOMBSTONES_FILE } from "../../../tsdb/block/block-files.ts";
-import { parseBlockMeta } from "../../../tsdb/block/block-meta-json.ts";
+import { META_MAX_BYTES, parseBlockMeta } from "../../../tsdb/block/block-meta-json.ts";
 import { type CommandMachine, EXIT, type ExitCode } from "../../command.ts";
 import { age, harmless } from "../table.ts";
 import type { BucketArguments } from "./bucket-arguments.ts";
@@ -18,7 +18,6 @@ import type { Storage } from "./storage.ts";
 import { readTenantBlocks, type TenantBlocks } from "./tenant-blocks.ts";
 
 const REQUESTS_MAX = 16;
-const META_MAX_BYTES = 16 << 20;
 /** Compactors write it every few minutes; after this long, readers do without it. */
 const INDEX_LATE_MS = 3_600_000;
 

@@ -1,8 +1,9 @@
 /** `muninn tool config check`: what a server would make of its flags and files. It changes nothing. */
+
 import { checkDiskListenAddress, memberAddressRefusal } from "../../../app/listen-address.ts";
 import { pushAll } from "../../../base/arrays.ts";
 import { errorMessage, OpError } from "../../../base/errors.ts";
-import { decodeText } from "../../../base/file-text.ts";
+import { decodeText, NAMED_FILE_BYTES_MAX } from "../../../base/file-text.ts";
 import type { Classified } from "../../../config/classify.ts";
 import type { Config } from "../../../config/config.ts";
 import { type Loaded, loadConfig } from "../../../config/load.ts";
@@ -42,7 +43,7 @@ export async function configTool(
   if (first === undefined) throw new CommandError(`nothing to check\n\n${CONFIG_HELP}`);
   const argv = first.startsWith("-") ? words : [`-config.file=${first}`, ...flags];
   const readFile = async (path: string): Promise<string> =>
-    decodeText(await machine.fileSystem.readFile(path));
+    decodeText(await machine.fileSystem.readFile(path, NAMED_FILE_BYTES_MAX));
   const loaded = await loadConfig({
     argv,
     readFile,

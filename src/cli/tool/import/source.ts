@@ -14,7 +14,7 @@ import {
   META_FILE,
   TOMBSTONES_FILE,
 } from "../../../tsdb/block/block-files.ts";
-import { parseBlockMeta } from "../../../tsdb/block/block-meta-json.ts";
+import { META_MAX_BYTES, parseBlockMeta } from "../../../tsdb/block/block-meta-json.ts";
 import { handleSource, readTombstones } from "../../../tsdb/block/local-block.ts";
 import { CommandError } from "../../command.ts";
 import { some } from "../table.ts";
@@ -114,8 +114,9 @@ class Opener {
       try {
         all.push(await this.#openBlock(path));
       } catch (error) {
-        const isMissing = (error as { code?: unknown }).code === "ENOENT";
-        if (!(isMissing || error instanceof CorruptionError)) throw error;
+        const { code } = error as { code?: unknown };
+        if (!(code === "ENOENT" || code === "EFBIG" || error instanceof CorruptionError))
+          throw error;
         damaged.push(`${path}: ${errorMessage(error)}`);
       }
     }
@@ -139,7 +140,7 @@ class Opener {
 
   async #openBlock(directory: string): Promise<SourceBlock> {
     const metaFile = `${directory}/${META_FILE}`;
-    const meta = parseBlockMeta(await this.#files.readFile(metaFile), metaFile);
+    const meta = parseBlockMeta(await this.#files.readFile(metaFile, META_MAX_BYTES), metaFile);
     const segments: ByteSource[] = [];
     for (const name of await this.#files.list(`${directory}/${CHUNKS_DIRECTORY}`)) {
       if (!/^\d{6,}$/.test(name)) continue;

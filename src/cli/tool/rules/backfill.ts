@@ -1,8 +1,10 @@
 /** Takes a backfill through its steps, and keeps its cursor in a file so that it can be resumed. */
+
 import { createHash } from "node:crypto";
 import * as z from "zod";
 import { formatDuration } from "../../../base/duration.ts";
 import { errorMessage } from "../../../base/errors.ts";
+import { NAMED_FILE_BYTES_MAX } from "../../../base/file-text.ts";
 import { timeText } from "../../../ruler/backfill/backfill-plan.ts";
 import {
   BACKFILL_PATH,
@@ -182,7 +184,7 @@ export class Backfill {
     const path = this.#stateFile;
     let bytes: Uint8Array;
     try {
-      bytes = await this.#machine.fileSystem.readFile(path);
+      bytes = await this.#machine.fileSystem.readFile(path, NAMED_FILE_BYTES_MAX);
     } catch (error) {
       if ((error as { code?: unknown }).code === "ENOENT") return undefined;
       throw new CommandError(`${path}: ${errorMessage(error)}`);

@@ -49,7 +49,7 @@ export async function readRuleFiles(
         found.warnings.push(`${path}: skipped: not a .yaml, .yml or .rules file`);
       } else if (sizeBytes > RULE_FILE_BYTES_MAX) {
         throw new Error(`the file is larger than ${RULE_FILE_BYTES_MAX} bytes`);
-      } else addFile(found, path, await fileSystem.readFile(path), options);
+      } else addFile(found, path, await fileSystem.readFile(path, RULE_FILE_BYTES_MAX), options);
     } catch (error) {
       found.problems.push(`${path}: ${errorMessage(error)}`);
     }

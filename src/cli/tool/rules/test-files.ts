@@ -129,6 +129,6 @@ async function testFile(
 
 async function read(path: string, fileSystem: FileSystem): Promise<Uint8Array> {
   const { sizeBytes } = await fileSystem.stat(path);
-  if (sizeBytes <= RULE_FILE_BYTES_MAX) return await fileSystem.readFile(path);
+  if (sizeBytes <= RULE_FILE_BYTES_MAX) return await fileSystem.readFile(path, RULE_FILE_BYTES_MAX);
   throw new Error(`the file is larger than ${RULE_FILE_BYTES_MAX} bytes`);
 }
