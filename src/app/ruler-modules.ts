@@ -10,8 +10,10 @@ import { MountRecord } from "../base/mount-record.ts";
 import { perform } from "../base/work.ts";
 import { instanceAddress } from "../cluster/rings.ts";
 import { refusedTenants } from "../replication/writable.ts";
-import { rulerConfigRoute, rulerRoutes } from "../rpc/http/ruler-calls.ts";
-import { StatusPool } from "../rpc/http/status-calls.ts";
+import { RULE_CONFIG_CALLS, RULER_CALLS } from "../rpc/calls/ruler.ts";
+import { STATUS_CALLS } from "../rpc/calls/status.ts";
+import { routesOf } from "../rpc/http/call.ts";
+import { poolOf } from "../rpc/http/rpc-pool.ts";
 import { ConfigApi } from "../ruler/api/config-api.ts";
 import { registerConfigRoutes, registerRulerAdminRoutes } from "../ruler/api/config-routes.ts";
 import { ClusterClock, type Voters } from "../ruler/cluster-clock.ts";
@@ -63,7 +65,9 @@ export const rulerRingModule: Module<Parts> = module(
     const enter = async (): Promise<void> =>
       member.enter(instanceAddress(context, "ruler", rpc.address));
     const leave = (): Promise<void> => member.leave({ unregister: true });
-    const pool = new StatusPool(rpc.clientOptions, context.machine.clock);
+    const pool = poolOf(STATUS_CALLS, "member", rpc.clientOptions, {
+      clock: context.machine.clock,
+    });
     const voters = (): Voters => {
       const addresses = [...rings.ruler.view.members, ...rings.ingester.view.members]
         .sort((left, right) => Number(right.isAlive) - Number(left.isAlive))
@@ -71,7 +75,10 @@ export const rulerRingModule: Module<Parts> = module(
         .filter((address) => address !== member.instance?.address);
       pool.retain(new Set(addresses));
       return new Map(
-        addresses.map((address) => [address, () => pool.time({ instanceId: address, address })]),
+        addresses.map((address) => [
+          address,
+          () => pool.clientFor({ instanceId: address, address }).time(),
+        ]),
       );
     };
     const clock = new ClusterClock({ ...context.machine, processId: rpc.processId, voters });
@@ -215,7 +222,7 @@ export const rulerModules: readonly Module<Parts>[] = [
         refusedAmong: (tenants) =>
           refusedTenants(tenants, rings.ingester.view, limits, cluster.reachability?.responding()),
       });
-      rpc.serve(rulerRoutes(part));
+      rpc.serve(routesOf(RULER_CALLS, part));
       const stored = new StoredRuleUses(parts.metricUsage);
       // No tenant has this name, so the work takes its own turns.
       const share = machine.turns?.shareOf("", undefined);
@@ -273,7 +280,7 @@ const rulerApiModule: Module<Parts> = module(
       onChange: (tenant, changed) => rulers.sync(tenant, changed),
       beforeChange: () => parts.bucketGate.mustAcceptChanges(),
     });
-    parts.rpc.serve([rulerConfigRoute(api)]);
+    parts.rpc.serve(routesOf(RULE_CONFIG_CALLS, api));
     http.routes((app) => {
       registerRulerAdminRoutes(app, api, gate.hook);
       if (options.enableApi) registerConfigRoutes(app, prometheusPrefix, api, gate.hook);
