@@ -32,7 +32,7 @@ function reads(more: object, result: (answer: unknown) => unknown, set = SET): E
 const rejection = { count: 2, seriesIndex: 1, timestampMs: 7 };
 const label = { name: "a", seriesCount: 1, valueCount: 1, valueBytes: 1 };
 
-export const INGESTER: Example[] = [
+const INGESTER: Example[] = [
   ["pushFrame", ["t", BYTES], ALL_STORED],
   [
     "pushFrame",
@@ -70,18 +70,18 @@ const read = {
   ...{ cost: { requests: 1, bytes: 2 }, tombstones: { A: "x" } },
 };
 
-export const STORE_GATEWAY: Example[] = reads(
+const STORE_GATEWAY: Example[] = reads(
   { blocks: ["A", "B"], versions: { A: "1" } },
   (answer) => ({ answer, ...read }),
   WARNED,
 );
 
-export const SIDECAR: Example[] = [
+const SIDECAR: Example[] = [
   ...reads({}, (answer) => answer, WARNED),
   ["select", ["t", SELECT], SET],
 ];
 
-export const SIDECAR_EXEMPLARS: Example[] = [
+const SIDECAR_EXEMPLARS: Example[] = [
   [
     "exemplars",
     ["t", { matcherSets: [matchers], minTimeMs: 1, maxTimeMs: 2, exemplarsMax: 3, signal }],
@@ -90,7 +90,7 @@ export const SIDECAR_EXEMPLARS: Example[] = [
   ["metadata", ["t", { metric: "up", signal }], BYTES],
 ];
 
-export const INGESTER_EXEMPLARS: Example[] = [
+const INGESTER_EXEMPLARS: Example[] = [
   ["push", ["t", BYTES], []],
   ["push", ["t", BYTES], [{ index: 1, reason: "max-metadata-per-user" }]],
   ...SIDECAR_EXEMPLARS,
@@ -98,7 +98,7 @@ export const INGESTER_EXEMPLARS: Example[] = [
 
 const cursor = { part: "head", at: 1 };
 
-export const REPAIR: Example[] = [
+const REPAIR: Example[] = [
   [
     "plan",
     [{ sinceMs: 1, rangeMs: 2 }],
@@ -124,7 +124,7 @@ const LIST = { matcherSets: [matchers], startMs: 1, endMs: 2, limit: 3, noStore:
 const STATUS = { truncated: true, warnings: ["w"], views: ["v"] };
 const RESULT = { body: BYTES, warnings: ["w"], infos: ["i"] };
 
-export const QUERIER: Example[] = [
+const QUERIER: Example[] = [
   ["query", ["t|u", QUERY, signal, newQueryStats()], RESULT],
   ["query", ["t", { ...QUERY, given: [BYTES, BYTES] }, signal, newQueryStats()], RESULT],
   [
@@ -146,7 +146,7 @@ const filter = { type: "alert", files: ["f"], groups: [], rules: [], excludeAler
 const status = { name: "g", file: "f", lastEvaluation: "", rules: [{ labels: {} }], interval: 1 };
 const caller = { name: "n", scopes: new Set(["s"]), tenants: new Set(["t"]) };
 
-export const RULER: Example[] = [
+const RULER: Example[] = [
   [
     "status",
     ["t", { filter, known: ["k"] }, signal],
@@ -168,7 +168,7 @@ export const RULER: Example[] = [
 
 const rejected = { tenant: "t", reason: "r", pushes: 1, samples: 2, firstMs: 3, lastMs: 4 };
 
-export const MEMBER: Example[] = [
+const MEMBER: Example[] = [
   ["time", [], { nowMs: 1, processId: "p" }],
   [
     "rejections",
@@ -180,10 +180,23 @@ export const MEMBER: Example[] = [
   ["senders", ["t"], undefined],
 ];
 
-export const OTLP: Example[] = [
+const OTLP: Example[] = [
   [
     "export",
     [{ tenant: "t", encoding: "json", compression: "gzip", bytes: Buffer.from("a\nb") }],
     { loss: { points: 1, message: "m", data: { a: 1 } } },
   ],
 ];
+
+export const EXAMPLES = {
+  INGESTER,
+  STORE_GATEWAY,
+  SIDECAR,
+  SIDECAR_EXEMPLARS,
+  INGESTER_EXEMPLARS,
+  REPAIR,
+  QUERIER,
+  RULER,
+  MEMBER,
+  OTLP,
+};

@@ -47,12 +47,11 @@ import { QuerierServer } from "../../src/rpc/querier/server.ts";
 import { MemoryLogger } from "../testkit/loggers.ts";
 import { TestClock } from "../testkit/test-clock.ts";
 import { RpcFixture } from "./http/rpc-fixture.ts";
-import * as examples from "./wire-examples.ts";
+import { EXAMPLES, type Example } from "./wire-examples.ts";
 
 const FILE = join(import.meta.dirname, "wire.txt");
 const OPTIONS = { ...RPC_CLIENT_DEFAULTS, clusterLabel: "blue", pushTimeoutMs: 2_500 };
 const options = () => OPTIONS;
-const EXAMPLES: Record<string, examples.Example[]> = { ...examples };
 
 interface Dependencies {
   readonly clock: TestClock;
@@ -76,7 +75,7 @@ function plain<Api>(calls: Calls<Api>, metricsIn?: (registry: Registry) => CallM
 
 const addressed = (standIn: never) => (id: string) => (id === "peer-1" ? standIn : assert.fail(id));
 
-const SERVICES: Record<keyof typeof examples, Service> = {
+const SERVICES: Record<keyof typeof EXAMPLES, Service> = {
   INGESTER: { routes: () => [], open: (deps) => ingesterPool(OPTIONS, GUARD_DEFAULTS, deps) },
   STORE_GATEWAY: { ...plain(STORE_GATEWAY_CALLS), open: (deps) => storeGatewayPool(OPTIONS, deps) },
   SIDECAR: {
@@ -134,7 +133,7 @@ async function countedIn(registry: Registry): Promise<string> {
   return (await registry.metrics()).match(/^\w+_duration_seconds_count\{.*\}/gm)?.join(" ") ?? "-";
 }
 
-async function record(service: Service, [method, args, result]: examples.Example) {
+async function record(service: Service, [method, args, result]: Example) {
   let received: unknown[] = [];
   const implementation = (...given: unknown[]) => {
     received = given.slice(0, args.length);
@@ -177,7 +176,7 @@ async function record(service: Service, [method, args, result]: examples.Example
 test("every call keeps its bytes, its timeout and its names in metrics [slow]", async () => {
   const lines: string[] = [];
   for (const [name, service] of Object.entries(SERVICES)) {
-    for (const example of EXAMPLES[name] ?? []) {
+    for (const example of EXAMPLES[name as keyof typeof EXAMPLES]) {
       lines.push(`# ${name} ${example[0]}`, ...(await record(service, example)), "");
     }
   }
