@@ -33,9 +33,9 @@ const PASS_VALID_MS = 3 * PASS_PERIOD_MS;
 const RETRIES_MS_MAX = 60_000;
 /** Of the capacity: with less room a tenant is short, and a pass ends when it has freed four times as much. */
 const SHORT_SHARE = 1 / 32;
-/** A block has its own cost in memory, so a cut must gain this much, and one of the shares of the head below. */
+/** A block has its own cost in memory, so a cut must gain this much, and a share of the head. Samples come back soon, so theirs is larger. */
 const GAIN_BYTES_MIN = 256 * 1024;
-const RESTING_SHARE_MIN = 1 / 32;
+const GAIN_SHARE_MIN = 1 / 32;
 const SAMPLES_SHARE_MIN = 1 / 8;
 /** Of the limit: what the rebuild of a head may borrow from the room for requests. */
 const BORROWED_SHARE = 1 / 10;
@@ -191,10 +191,12 @@ export class MemoryAdmission {
     const restingBytes = headBytes * (1 - census.activeSeries / Math.max(1, head.seriesCount));
     const gains = (bytes: number, share: number): boolean =>
       bytes >= Math.max(GAIN_BYTES_MIN, share * headBytes);
+    // Samples must not keep the room of small and new tenants.
+    const isTight = this.#memory.roomFor() < 2 * SHORT_SHARE * this.#memory.capacityBytes;
     const isWorthIt =
       isStuck ||
-      gains(headBytes - floorBytes, SAMPLES_SHARE_MIN) ||
-      gains(restingBytes, RESTING_SHARE_MIN);
+      gains(headBytes - floorBytes, isTight ? GAIN_SHARE_MIN : SAMPLES_SHARE_MIN) ||
+      gains(restingBytes, GAIN_SHARE_MIN);
     if (!isWorthIt || this.#cutEarly === undefined) return;
     this.#cuttingSinceMs ??= clock.monotonicMs();
     metrics.earlyCompactions.inc();

@@ -100,10 +100,12 @@ export class StoreGateway implements StoreGatewayClient {
       waitingMax: WAITING_MAX,
     });
     const metrics = this.#metrics;
-    this.#selections = new SelectionCache(options.selectionCacheBytes, (isHit) =>
-      metrics.selectionLookups.inc({ result: isHit ? "hit" : "miss" }),
+    this.#selections = new SelectionCache(
+      options.selectionCacheBytes,
+      (isHit) => metrics.selectionLookups.inc({ result: isHit ? "hit" : "miss" }),
+      deps.memory,
     );
-    const headerPages = new IndexPages(options.headerCacheBytes);
+    const headerPages = new IndexPages(options.headerCacheBytes, deps.memory);
     const common = {
       ...deps,
       metrics,

@@ -119,6 +119,25 @@ test("samples that outgrow the memory wait for an early cut, and none is lost", 
   await fixture.during(fixture.ingester.stop());
 });
 
+test("the samples of the largest tenant do not keep a new tenant out", async () => {
+  const { memory, fixture, push, fill, until } = await start();
+  await fill("large", "x".repeat(1000));
+  // The tenant's known series grow until less is free than a new tenant needs.
+  for (let round = 0; memory.roomToStart("new") > 0 && round < 20; round++) {
+    const firstMs = fixture.clock.nowMs() - 100_000 + round * 10;
+    const series = Array.from({ length: 2000 }, (_, i) => ({
+      labels: { __name__: "m", id: `${i}${"x".repeat(1000)}` },
+      samples: Array.from({ length: 5 }, (_, at) => [firstMs + at, at] as [number, number]),
+    }));
+    await fixture.push("large", series);
+  }
+  await assert.rejects(push("new", 0, 1), { code: "memory-full" });
+  await fixture.clock.advance(11_000);
+  await until(() => memory.roomToStart("new") > MIB / 2);
+  assert.deepEqual(await push("new", 0, 1), []);
+  await fixture.during(fixture.ingester.stop());
+});
+
 test("tenants that do not fit are refused, also when they come at once, and the others get new series", async () => {
   const { memory, fixture, push } = await start();
   const names = Array.from({ length: 250 }, (_, i) => `t${i}`);

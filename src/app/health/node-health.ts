@@ -1,5 +1,6 @@
 /** What the status page says about this process. */
 
+import type { ProcessMemory } from "../../base/process-memory.ts";
 import { instanceId } from "../../cluster/ring-names.ts";
 import type { Rings } from "../../cluster/rings.ts";
 import type { Overrides } from "../../config/overrides.ts";
@@ -11,7 +12,13 @@ import { type MemberStatus, STATUS_CALLS } from "../../rpc/calls/status.ts";
 import { routesOf } from "../../rpc/http/call.ts";
 import type { RpcClient } from "../../rpc/http/rpc-client.ts";
 import { poolOf, type RpcPool } from "../../rpc/http/rpc-pool.ts";
-import type { ClockOffset, DiskView, HealthSource, HealthView } from "../../ui/views.ts";
+import type {
+  ClockOffset,
+  DiskView,
+  HealthSource,
+  HealthView,
+  MemoryView,
+} from "../../ui/views.ts";
 import type { Context } from "../module.ts";
 import type { ObjectStorage } from "../object-storage.ts";
 import type { Rpc } from "../rpc.ts";
@@ -121,6 +128,7 @@ export class NodeHealth implements HealthSource {
       bucketClockOffsetMs: bucket?.clockOffsetMs,
       lastMinute: await this.#traffic.window(60_000),
       lastFiveMinutes: await this.#traffic.window(5 * 60_000),
+      memory: memoryView(machine.memory),
       wal: ingester && { sizeBytes: disk?.walSizeBytes, blocked: ingester.status.blocked },
       disks: disk?.disks,
       bucket: bucket && {
@@ -179,6 +187,12 @@ export class NodeHealth implements HealthSource {
     }
     return sizeBytes;
   }
+}
+
+function memoryView(memory: ProcessMemory | undefined): MemoryView | undefined {
+  if (memory === undefined || memory.limitBytes === Infinity) return undefined;
+  const { limitBytes, capacityBytes, keptBytes, byOwner } = memory;
+  return { limitBytes, capacityBytes, keptBytes, owners: byOwner };
 }
 
 /** Only the first error: /runtime_config lists them all. */

@@ -1,6 +1,8 @@
 /** Pages of many indexes, in memory. A select reads several, and each read of the disk costs more than its lookup. */
+
 import { LRUCache } from "lru-cache";
 import type { ByteSource } from "../../base/byte-source.ts";
+import type { ProcessMemory } from "../../base/process-memory.ts";
 
 export const PAGE_BYTES = 4096;
 /** Longer reads are scans, which would only evict the pages of lookups. */
@@ -13,10 +15,11 @@ export class IndexPages {
   readonly #ids = new WeakMap<object, number>();
   #idCount = 0;
 
-  constructor(sizeMaxBytes: number) {
+  constructor(sizeMaxBytes: number, memory?: ProcessMemory) {
     if (sizeMaxBytes === 0) return;
     const sizeCalculation = ({ length }: Uint8Array): number => length + ENTRY_BYTES;
     this.#pages = new LRUCache({ maxSize: sizeMaxBytes, sizeCalculation });
+    memory?.watchCache(this.#pages);
   }
 
   newId(): number {

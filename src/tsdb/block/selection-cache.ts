@@ -2,8 +2,10 @@
  * What selectors have found in blocks: decoded labels and verified chunks. A block does not change, so an entry answers every later
  * request that overlaps the same chunks, such as a dashboard's whose time range has moved on.
  */
+
 import { Buffer } from "node:buffer";
 import { LRUCache } from "lru-cache";
+import type { ProcessMemory } from "../../base/process-memory.ts";
 import { copyBytes, type Work } from "../../base/work.ts";
 import { type EncodedSeriesSet, sizeBytesOf } from "../../storage/encoded-series.ts";
 import type { SelectRequest } from "../../storage/queryable.ts";
@@ -34,9 +36,11 @@ export class SelectionCache {
   readonly #setBytesMax: number;
   readonly #onLookUp: (isHit: boolean) => void;
   readonly #ids = new WeakMap<BlockHeader | EncodedSeriesSet, number>();
+  readonly #memory: ProcessMemory | undefined;
   #idCount = 0;
 
-  constructor(sizeMaxBytes: number, onLookUp: (isHit: boolean) => void) {
+  constructor(sizeMaxBytes: number, onLookUp: (isHit: boolean) => void, memory?: ProcessMemory) {
+    this.#memory = memory;
     this.#setBytesMax = sizeMaxBytes / 2;
     this.#onLookUp = onLookUp;
     if (sizeMaxBytes === 0) return;
@@ -48,6 +52,7 @@ export class SelectionCache {
           2 * key.length,
         ),
     });
+    memory?.watchCache(this.#entries);
   }
 
   /** `header` stands for the block and its tombstones. */
@@ -86,6 +91,7 @@ export class SelectionCache {
     const entry = isKnown ? { edges, set: yield* copyOfSet(set) } : { edges };
     const others = (entries.peek(key) ?? []).filter((known) => !known.edges?.holdFor(range));
     entries.set(key, [entry, ...others].slice(0, RANGES_MAX));
+    this.#memory?.trimCaches();
   }
 
   /** The cache's own set, without its data. */
@@ -97,6 +103,7 @@ export class SelectionCache {
   *offerMerged(key: string, set: EncodedSeriesSet): Work<void> {
     if (sizeBytesOf(set) > this.#setBytesMax) return;
     this.#entries?.set(key, [{ set: yield* copyOfSet(set, []) }]);
+    this.#memory?.trimCaches();
   }
 }
 
