@@ -2,6 +2,7 @@
 
 import { Counter, collectDefaultMetrics, Gauge, Registry } from "prom-client";
 import type { MemoryBudget } from "../base/memory-budget.ts";
+import type { ProcessMemory } from "../base/process-memory.ts";
 import type { BuildView } from "../ui/views.ts";
 
 /** Sampling the event loop's lag every 10 ms, the default, would be most of an idle process's wake-ups. */
@@ -80,4 +81,27 @@ export function budgetMetrics(
     "Requests waiting for the memory budget.",
     ({ waitingCount }) => waitingCount,
   );
+}
+
+export function memoryMetrics(registry: Registry, memory: ProcessMemory): void {
+  const registers = [registry];
+  new Gauge({
+    name: "muninn_memory_bytes",
+    help: "The account of memory, by owner. `caches` and `requests` get what the others leave. `cuts` is kept free for writing blocks.",
+    labelNames: ["owner"],
+    registers,
+    collect() {
+      for (const [owner, bytes] of Object.entries(memory.byOwner)) this.set({ owner }, bytes);
+    },
+  });
+  new Gauge({
+    name: "muninn_memory_capacity_bytes",
+    help: "What all owners but `requests` may hold together. Near it, the new series of the largest tenant are refused.",
+    registers,
+  }).set(memory.capacityBytes);
+  new Gauge({
+    name: "muninn_memory_limit_bytes",
+    help: "The memory limit of the container or service, or else the machine's memory.",
+    registers,
+  }).set(memory.limitBytes);
 }

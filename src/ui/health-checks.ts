@@ -7,9 +7,8 @@ import {
   formatRate,
   formatShare,
 } from "./format.ts";
-import { memoryCheck } from "./memory-section.ts";
 import type { Tone } from "./verdict.ts";
-import type { DiskView, HealthView, TrafficWindow } from "./views.ts";
+import type { DiskView, HealthView, MemoryView, TrafficWindow } from "./views.ts";
 
 export interface HealthCheck {
   readonly title: string;
@@ -76,6 +75,21 @@ function rate(count: number, { lengthMs }: TrafficWindow): number {
 
 function share(part: number, all: number): string {
   return formatShare(all === 0 ? 0 : part / all);
+}
+
+/** As in the shipped alert. A single tenant's new series are refused from about 90 %. */
+const MEMORY_WARNING_SHARE = 0.75;
+
+function memoryCheck({ limitBytes, capacityBytes, keptBytes }: MemoryView): HealthCheck {
+  const share = formatShare(keptBytes / capacityBytes);
+  const check = {
+    title: "Memory",
+    figure: `${share} taken`,
+    note: `${formatBytes(keptBytes)} of the ${formatBytes(capacityBytes)} for lasting data, in a limit of ${formatBytes(limitBytes)}`,
+  };
+  if (keptBytes <= MEMORY_WARNING_SHARE * capacityBytes) return { ...check, tone: "good" };
+  const problem = `${share} of the memory for lasting data is taken. When it runs out, the new series of the largest tenant are refused: give the process more memory, or add processes`;
+  return { ...check, tone: "warn", problem };
 }
 
 function pushes(view: HealthView): HealthCheck {

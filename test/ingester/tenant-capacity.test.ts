@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { defaultConfig } from "../../src/config/defaults.ts";
 import { encodePushFrame } from "../../src/wire/push-frame.ts";
 import { seriesBatch } from "../testkit/series-batch.ts";
 import { IngesterFixture } from "./ingester-fixture.ts";
@@ -9,10 +8,6 @@ const UP = [
   { labels: { __name__: "up" }, samples: [[1_700_000_000_000, 1]] as [number, number][] },
 ];
 const NO_CAPACITY = { code: "ingester-max-tenants", message: /address space.*add ingesters/ };
-
-test("the number of tenants is limited by default", () => {
-  assert.equal(defaultConfig().ingester.instanceLimits.maxTenants, 10_000);
-});
 
 for (const maxTenants of [0, 1_000_000]) {
   test(`max_tenants ${maxTenants}: tenants are refused before Wasm instances run out`, async () => {
