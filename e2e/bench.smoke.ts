@@ -39,6 +39,7 @@ const ROWS: Readonly<Record<string, readonly string[]>> = {
   "hostile-reads": ["hostile-reads-memory", "hostile-reads-slow-max"],
   "hostile-reads-full": ["hostile-reads-full-memory"],
   "hostile-reads-gib": ["hostile-reads-gib-memory"],
+  "rule-memory": ["rule-memory-peak", "rule-store-cpu"],
   restart: ["restart"],
   "query-24h": ["query-24h-cpu", "query-24h-p50"],
   "write-latency-under-query": ["push-p99", "push-p99-under-query"],

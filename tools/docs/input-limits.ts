@@ -2,7 +2,10 @@
 import { OPEN_REQUESTS_SHARE } from "../../src/api/open-requests.ts";
 import { READ_REQUEST_BYTES_MAX } from "../../src/api/read-routes.ts";
 import { must } from "../../src/base/assert.ts";
+import { JSON_STRUCTURES_MAX, JSON_VALUES_MAX } from "../../src/base/bounded-json.ts";
+import { NAMED_FILE_BYTES_MAX } from "../../src/base/file-text.ts";
 import { SETTINGS_FILE, YAML_DEPTH_MAX } from "../../src/base/yaml-tokens.ts";
+import { TOMBSTONE_RANGES_MAX } from "../../src/blocks/bucket-tombstones.ts";
 import { META_BYTES_MAX as UPLOAD_META_BYTES_MAX } from "../../src/compactor/upload/routes.ts";
 import { shownDefault } from "../../src/config/option.ts";
 import { placedOptions } from "../../src/config/schema.ts";
@@ -21,6 +24,14 @@ import {
   DEPTH_MAX as QUERY_DEPTH_MAX,
   PARTS_MAX as QUERY_PARTS_MAX,
 } from "../../src/promql/syntax/nesting.ts";
+import { BODY_BYTES_MAX as RULE_BODY_BYTES_MAX } from "../../src/ruler/api/config-routes.ts";
+import { EVALUATIONS_MAX } from "../../src/ruler/backfill/backfill-plan.ts";
+import { GROUP_TOKENS_MAX } from "../../src/ruler/rules/parse.ts";
+import { RULE_FILE_BYTES_MAX } from "../../src/ruler/rules/yaml-tree.ts";
+import { QUERIES_MAX, TEXT_LENGTH_MAX } from "../../src/ruler/template/budget.ts";
+import { TEST_EVALUATIONS_MAX, TEST_TIMES_MAX } from "../../src/ruler/unit-test/run-test.ts";
+import { SAMPLES_MAX as TEST_SAMPLES_MAX } from "../../src/ruler/unit-test/test-storage.ts";
+import { META_MAX_BYTES } from "../../src/tsdb/block/block-meta-json.ts";
 import { PARTS_MAX, VALUE_DEPTH_MAX } from "../../src/wire/otlp/attributes.ts";
 import { DEPTH_MAX as JSON_DEPTH_MAX } from "../../src/wire/otlp/json.ts";
 import { ITEM_BYTES_MAX } from "../../src/wire/otlp/request.ts";
@@ -166,7 +177,49 @@ const READS: readonly Row[] = [
   ),
 ];
 
-const RULES_AND_TOOLS: readonly Row[] = [];
+const NOT_LOADED = "Not loaded; the last good version stays";
+
+const RULES_AND_TOOLS: readonly Row[] = [
+  fixed(
+    "Rule group or backfill request",
+    `${size(RULE_BODY_BYTES_MAX)}, ${count(GROUP_TOKENS_MAX)} YAML tokens`,
+    "413 or 400",
+  ),
+  fixed("Rule file, test file or stored group", size(RULE_FILE_BYTES_MAX), NOT_LOADED),
+  fixed(
+    "Rule groups, alerts and recorded series",
+    "What fits the memory",
+    "The group is refused, or the rule fails",
+  ),
+  fixed(
+    "Template, and the text of one expansion",
+    `${count(TEXT_LENGTH_MAX)} characters`,
+    "The error is its text",
+  ),
+  fixed("Queries of one expansion", count(QUERIES_MAX), "The error is its text"),
+  configured(
+    "Notifications for an Alertmanager that fails",
+    "ruler.notification_queue_capacity",
+    "The oldest are dropped",
+  ),
+  fixed("Evaluation times of a backfill", count(EVALUATIONS_MAX), "Refused"),
+  fixed(
+    "A test of `tool rules test`",
+    `${count(TEST_TIMES_MAX)} times, ${count(TEST_EVALUATIONS_MAX)} rule evaluations, ${count(TEST_SAMPLES_MAX)} samples`,
+    "The test fails",
+  ),
+  fixed(
+    "A block's `meta.json`",
+    `${size(META_MAX_BYTES)}, ${count(JSON_VALUES_MAX)} values, ${count(JSON_STRUCTURES_MAX)} objects, lists and keys`,
+    "The block counts as damaged",
+  ),
+  fixed(
+    "Deleted ranges in a block's `tombstones`",
+    count(TOMBSTONE_RANGES_MAX),
+    "The block needs `tool block rewrite`",
+  ),
+  fixed("A file that a command's flag names", size(NAMED_FILE_BYTES_MAX), "The command fails"),
+];
 
 const FILES: readonly Row[] = [
   fixed(
