@@ -7,6 +7,7 @@ import { ringOwnership } from "../compactor/ownership.ts";
 import { membersLacking } from "../replication/capabilities.ts";
 import { deletionState } from "../replication/deletion-state.ts";
 import { compactorOptions } from "./compactor-options.ts";
+import { deletionConfirmations } from "./deletion-confirmations.ts";
 import { membership } from "./membership.ts";
 import { type Module, moduleOf } from "./module.ts";
 import type { Parts } from "./parts.ts";
@@ -33,12 +34,15 @@ export const compactorModules: readonly Module<Parts>[] = [
       "compactorRing",
       "deletedTenants",
       "bucketIndexes?",
+      "rpc",
+      "ingester?",
     ],
     ({ config, machine, registry }, parts) => {
       const { limits, bucket, http, cluster, rings, deletedTenants, bucketIndexes } = parts;
       const id = instanceId("compactor", config, machine.hostName);
       const shardSizeOf = (tenant: string): number =>
         limits.forTenant(tenant).compactorTenantShardSize;
+      const confirmations = deletionConfirmations(parts, machine.clock);
       const part = new CompactorComponent(compactorOptions(config), {
         ...machine,
         files: machine.fileSystem,
@@ -47,6 +51,7 @@ export const compactorModules: readonly Module<Parts>[] = [
         limits,
         deletedTenants,
         indexes: bucketIndexes,
+        awaitedIngesters: confirmations.awaited,
         oldMembers: () => [
           ...membersLacking(rings.all, "lossless"),
           ...(cluster.gossip ? processesWithoutLossless(others(cluster.gossip)) : []),
@@ -69,7 +74,7 @@ export const compactorModules: readonly Module<Parts>[] = [
       return {
         part,
         start: () => part.start(),
-        stop: () => part.stop(),
+        stop: () => part.stop().finally(confirmations.close),
         discard: () => part.stop(),
       };
     },

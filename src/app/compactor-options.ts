@@ -1,9 +1,7 @@
+import { BUCKET_INDEXES_DEFAULTS } from "../blocks/bucket-indexes.ts";
 import type { CompactorComponentOptions } from "../compactor/component.ts";
 import { COMPACTOR_DEFAULTS } from "../compactor/options.ts";
 import type { Config } from "../config/config.ts";
-
-/** An ingester may keep a sample this much longer than its retention period, or after its start: until the block is cut, uploaded and known to queriers. */
-const LOCAL_BLOCK_GRACE_MS = 6 * 3_600_000;
 
 /** Time for a machine that started with a wrong clock to correct it. */
 const CLOCK_GRACE_MS = 10 * 60_000;
@@ -12,7 +10,7 @@ const CLOCK_GRACE_MS = 10 * 60_000;
 const VALIDATIONS_MAX = 16;
 
 export function compactorOptions(config: Config): CompactorComponentOptions {
-  const { compactor, tsdb, storage, storeGateway } = config;
+  const { compactor, storage, storeGateway } = config;
   return {
     directory: compactor.dataDir,
     blockRangesMs: compactor.blockRangesMs,
@@ -29,11 +27,10 @@ export function compactorOptions(config: Config): CompactorComponentOptions {
     tenantCleanupDelayMs: compactor.tenantCleanupDelayMs,
     enabledTenants: compactor.enabledTenants,
     disabledTenants: compactor.disabledTenants,
-    // Local blocks are never rewritten, so a series deletion has to outlive them.
-    deletionSettlingMs: Math.max(
-      COMPACTOR_DEFAULTS.deletionSettlingMs,
-      tsdb.retentionPeriodMs + LOCAL_BLOCK_GRACE_MS,
-    ),
-    deletionUptimeMinMs: LOCAL_BLOCK_GRACE_MS,
+    deletionSettlingMs: Math.max(COMPACTOR_DEFAULTS.deletionSettlingMs, compactor.deletionDelayMs),
+    // One cleanup writes the bucket index, then queriers refresh it. The second cleanup is a margin.
+    finalDeletionDelayMs:
+      Math.min(storeGateway.syncIntervalMs, BUCKET_INDEXES_DEFAULTS.refreshPeriodMs) +
+      2 * compactor.cleanupIntervalMs,
   };
 }

@@ -7,6 +7,8 @@ import { registerLifecycleRoutes } from "../ingester/lifecycle-routes.ts";
 import { Lifecycler } from "../ingester/lifecycler.ts";
 import { ingesterMetrics, shippingMetrics } from "../ingester/metrics.ts";
 import { keptSinceMs } from "../model/retention.ts";
+import { confirmerOf } from "../replication/deletion-confirmations.ts";
+import { DELETION_CALLS } from "../rpc/calls/deletions.ts";
 import { SENDERS_CALLS } from "../rpc/calls/status.ts";
 import { routesOf } from "../rpc/http/call.ts";
 import { headChunkMetrics } from "../tsdb/head-chunks/metrics.ts";
@@ -85,6 +87,7 @@ export const ingesterModules: readonly Module<Parts>[] = [
         },
       });
       rpc.serveIngester(part, () => lifecycler.epochMs);
+      rpc.serve(routesOf(DELETION_CALLS, confirmerOf(part.localData)));
       rpc.serve(
         routesOf(SENDERS_CALLS, { senders: async (tenant) => part.senderProgress(tenant) }),
       );

@@ -65,13 +65,7 @@ export function statePublisher(
           oldestUnuploadedMs(ingester.localData, parts.limits),
         ),
     // A single process ends its deletions itself, so it misses none in an outage.
-    deletions: () =>
-      isSingleProcess || !deletedTenants
-        ? {}
-        : deletionState(
-            deletedTenants,
-            ingester.localData.shipping?.missedDeletions.unreadTenants(),
-          ),
+    deletions: () => (isSingleProcess || !deletedTenants ? {} : deletionState(deletedTenants)),
     localBlocks: async (signal) =>
       readsDefaultBucket(context, isSingleProcess)
         ? undefined

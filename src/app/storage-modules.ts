@@ -6,17 +6,13 @@ import { BucketIndexes } from "../blocks/bucket-indexes.ts";
 import { DeletedTenants } from "../blocks/deleted-tenants.ts";
 import { KNOWN_DELETIONS_DEFAULTS, KnownDeletions } from "../blocks/deletions/known-deletions.ts";
 import { importBucketFiles, wouldRemoveData } from "../ingester/bucket-memory.ts";
-import { appliedDeletions } from "../ingester/seen-deletions.ts";
+import { appliedDeletions } from "../ingester/local-deletions.ts";
 import { bucketMetrics } from "../objstore/metrics.ts";
 import { listDeletions } from "../replication/adoption.ts";
 import { watchBucketChanges } from "../replication/bucket-changes.ts";
 import { BucketGate, bucketSection } from "../replication/bucket-gate.ts";
 import { membersLacking } from "../replication/capabilities.ts";
-import {
-  announcedDeletions,
-  deletedByMs,
-  missingDeletions,
-} from "../replication/deletion-state.ts";
+import { announcedDeletions, cutOffIngesters, deletedByMs } from "../replication/deletion-state.ts";
 import { Manifest } from "../tsdb/manifest.ts";
 import { Caches } from "./caches.ts";
 import { keepLabel } from "./cluster-label.ts";
@@ -139,7 +135,7 @@ export const blockModules: readonly Module<Parts>[] = [
         limits,
         bucket: bucket.bucketFor("querier"),
         deletedTenants,
-        cutOffIngesters: (tenant) => missingDeletions(rings.ingester.view, tenant),
+        cutOffIngesters: () => cutOffIngesters(rings.ingester.view),
         deletedByMs: (tenant) => deletedByMs(rings.ingester.view, tenant),
       }),
     }),

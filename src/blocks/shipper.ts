@@ -38,8 +38,6 @@ export interface ShipperOptions {
   readonly levelMax: number;
   /** By the time of their samples, not by when they were written: a block that Prometheus compacted is newer than later ones. */
   readonly isInTimeOrder?: boolean;
-  /** Whether tombstones that were added after the block's upload are uploaded too. Absent: all are. */
-  readonly shipsTombstonesOf?: (ulid: string) => boolean;
   /** Other blocks are left alone. Absent: all are uploaded. */
   readonly isOwn?: (ulid: string) => boolean;
 }
@@ -151,8 +149,8 @@ export class Shipper {
       if (!isSame(known, kept)) await this.#write(kept);
       this.#shipped = kept;
     }
-    const { shipsTombstonesOf = () => true } = this.#options;
-    await this.#tombstones.ship(new Set([...kept].filter(shipsTombstonesOf)), signal);
+    // An ingester's tombstones are of series deletions, which the compactor applies to the bucket.
+    if (this.#options.source !== INGESTER) await this.#tombstones.ship(kept, signal);
     if (invalid.length > 0) throw invalid[0];
     return { uploaded };
   }

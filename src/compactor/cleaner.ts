@@ -5,8 +5,9 @@ import type { BucketIndex } from "../blocks/bucket-index.ts";
 import { indexedMark } from "../blocks/bucket-index-builder.ts";
 import { writeBucketIndex } from "../blocks/bucket-index-json.ts";
 import type { DeletedTenants } from "../blocks/deleted-tenants.ts";
+import { finalizeDeletions } from "../blocks/deletions/deletions-store.ts";
 import { storeUploadEnds } from "../blocks/upload-ends-store.ts";
-import type { DeleteAction } from "./deletion/actions.ts";
+import type { DeleteAction, Doubt } from "./deletion/actions.ts";
 import { Executor } from "./deletion/executor.ts";
 import type { MarkAges } from "./deletion/mark-ages.ts";
 import type { DeletionPlan } from "./deletion/planner.ts";
@@ -24,6 +25,12 @@ export interface CleanerDependencies extends ReviewDependencies {
   readonly logger: Logger;
   readonly metrics: CompactorMetrics;
   readonly deletedTenants?: Pick<DeletedTenants, "suspend" | "erase">;
+  /** Asks the ingesters to confirm final series deletions, and names those that have not. */
+  readonly awaitedIngesters: (
+    tenant: string,
+    ids: readonly string[],
+    signal: AbortSignal,
+  ) => Promise<readonly string[]>;
 }
 
 export class Cleaner {
@@ -49,9 +56,16 @@ export class Cleaner {
     const review = await this.#confirmedReview(tenant, signal);
     if (review.kind === "tenant") {
       const { plan, holds } = await verifiedPlan(tenant, review, this.#deps, budget, signal);
-      this.#holds.set(tenant, holds);
-      this.reports.note(tenant, { ...review, plan });
+      const { confirmed, doubts } = await this.#confirmRequests(tenant, plan, signal);
+      this.#holds.set(tenant, { ...holds, doubts: [...holds.doubts, ...doubts] });
+      this.reports.note(tenant, {
+        ...review,
+        plan: { ...plan, doubts: [...plan.doubts, ...doubts] },
+      });
       await this.#cleanBlocks(tenant, { ...review, plan }, signal);
+      const hasDeleted = plan.deletes.length > 0;
+      if (confirmed.some((id) => hasDeleted || plan.erased.some((one) => one.id === id)))
+        await this.#finishRequests(tenant, confirmed, signal);
       // Not the verified plan, which lacks the work that had to wait.
       return review;
     }
@@ -115,14 +129,38 @@ export class Cleaner {
     this.#deps.inventories.noteIndexWritten(tenant);
     await storeUploadEnds(bucket, tenant, index);
     await this.#delete(tenant, review, signal);
-    if (plan.finished.length > 0) await this.#finishRequests(tenant, signal);
     this.#measure(tenant, index, review);
   }
 
-  /** Deleting may have taken hours, in which a block with deleted series may have arrived. */
-  async #finishRequests(tenant: string, signal: AbortSignal): Promise<void> {
+  /** Makes the erased requests final, and asks the ingesters to apply all final ones. */
+  async #confirmRequests(
+    tenant: string,
+    { erased, wishes }: DeletionPlan,
+    signal: AbortSignal,
+  ): Promise<{ readonly confirmed: readonly string[]; readonly doubts: readonly Doubt[] }> {
+    const due = erased.filter(({ isFinal }) => !isFinal).map(({ id }) => id);
+    const pending =
+      due.length > 0 ? await finalizeDeletions(this.#deps.bucket, tenant, due) : wishes.deletions;
+    const ids = pending.filter(({ isFinal }) => isFinal).map(({ id }) => id);
+    const awaited = ids.length > 0 ? await this.#deps.awaitedIngesters(tenant, ids, signal) : [];
+    const doubts = awaited.map(
+      (who): Doubt => ({
+        reason: "ingester",
+        message: `series deletion ${ids[0]} waits for ${who}`,
+      }),
+    );
+    return { confirmed: awaited.length === 0 ? ids : [], doubts };
+  }
+
+  /** Lists the bucket again, because an ingester may have uploaded the samples just before it confirmed. */
+  async #finishRequests(
+    tenant: string,
+    confirmed: readonly string[],
+    signal: AbortSignal,
+  ): Promise<void> {
     const review = await reviewTenant(tenant, this.#options, this.#deps, signal);
-    const deletions = review.kind === "tenant" ? review.plan.finished : [];
+    const erased = review.kind === "tenant" ? review.plan.erased : [];
+    const deletions = erased.filter(({ id }) => confirmed.includes(id));
     if (deletions.length > 0) {
       await this.#executor.apply(tenant, { kind: "finish-deletions", deletions }, signal);
     }

@@ -15,7 +15,7 @@ import { mapConcurrently } from "../base/map-concurrently.ts";
 import type { DeletedTenants } from "../blocks/deleted-tenants.ts";
 import { listTenants } from "../blocks/tenants.ts";
 import type { Bucket } from "../objstore/bucket.ts";
-import { Cleaner } from "./cleaner.ts";
+import { Cleaner, type CleanerDependencies } from "./cleaner.ts";
 import { ClockCheck } from "./deletion/clock-check.ts";
 import { DISK_RECORDS, planDiskRecordExpiry } from "./deletion/disk-record-expiry.ts";
 import { Executor } from "./deletion/executor.ts";
@@ -45,7 +45,8 @@ const JOBS_A_TURN = 4;
 const MIGRATIONS_A_TURN = 16;
 const EXPIRY_PERIOD_MS = 24 * 3_600_000;
 
-export interface CompactorDependencies extends Pick<ReviewDependencies, "oldMembers"> {
+export interface CompactorDependencies
+  extends Pick<CleanerDependencies, "oldMembers" | "awaitedIngesters"> {
   readonly bucket: Bucket;
   readonly runner: JobRunner;
   readonly clock: Clock;

@@ -11,7 +11,7 @@ import type { BucketIndexes } from "../blocks/bucket-indexes.ts";
 import type { DeletedTenants } from "../blocks/deleted-tenants.ts";
 import type { LimitsSource } from "../model/limits.ts";
 import type { Bucket } from "../objstore/bucket.ts";
-import { Compactor } from "./compactor.ts";
+import { Compactor, type CompactorDependencies } from "./compactor.ts";
 import { JobRunner } from "./jobs/job-runner.ts";
 import { threadWorkshop, type Workshop } from "./jobs/workshop.ts";
 import { compactorMetrics } from "./metrics.ts";
@@ -26,7 +26,8 @@ import { registerUploadRoutes } from "./upload/routes.ts";
 export type CompactorComponentOptions = Partial<CompactorOptions> &
   Pick<CompactorOptions, "directory">;
 
-export interface CompactorComponentDependencies {
+export interface CompactorComponentDependencies
+  extends Pick<CompactorDependencies, "awaitedIngesters"> {
   readonly bucket: Bucket;
   readonly limits: LimitsSource;
   readonly clock: Clock;

@@ -30,10 +30,10 @@ export interface CompactorOptions {
   /** Empty: all. */
   readonly enabledTenants: readonly string[];
   readonly disabledTenants: readonly string[];
-  /** So long after a wish to delete series, samples from before it may still come to the bucket. */
+  /** A series deletion becomes final by itself at this age. Until then it can be abandoned, and also takes late samples. */
   readonly deletionSettlingMs: number;
-  /** No series deletion is finished this soon after a start: ingesters that were down too still answer from old local blocks. */
-  readonly deletionUptimeMinMs: number;
+  /** The longest deletion delay of a block that holds up a final series deletion. Queriers have found its successor by then. */
+  readonly finalDeletionDelayMs: number;
 }
 
 /** As the keys under `compactor` of docs/reference/configuration.md, except for the directory. */
@@ -54,5 +54,5 @@ export const COMPACTOR_DEFAULTS: Omit<CompactorOptions, "directory"> = {
   enabledTenants: [],
   disabledTenants: [],
   deletionSettlingMs: 24 * HOUR_MS,
-  deletionUptimeMinMs: 0,
+  finalDeletionDelayMs: 25 * MINUTE_MS,
 };

@@ -56,13 +56,13 @@ export class DiskState {
     const stored = schema.safeParse(bytes && decodeChecked(bytes)).data;
     if (bytes && !stored) logger.warn({ file: this.#file }, "the WAL's sequence file is corrupt");
     this.#stored = stored;
-    const { sequence, seen, walReplaced } = this.sections;
+    const { sequence, applied, walReplaced } = this.sections;
     // A restored WAL may hold samples that later deletions removed, so those deletions must be applied again.
-    const tenants = (seen.value?.tenants ?? []).map((one) => ({
+    const tenants = (applied.value?.tenants ?? []).map((one) => ({
       ...one,
       finished: one.finished.filter(([, at]) => at <= (stored?.sequence ?? Infinity)),
     }));
-    seen.stage({ complete: stored !== undefined && seen.value?.complete === true, tenants });
+    applied.stage({ complete: stored !== undefined && applied.value?.complete === true, tenants });
     const markers = await importMarkers(this.#options, this.sections, this.#deps);
     this.#markers = markers;
     const dates = markers ? markers.dates : stored?.tenants;

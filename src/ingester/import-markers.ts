@@ -115,7 +115,7 @@ export async function importMarkers(
 
 /** Imports the applied deletions. One counts if the manifest or both files have it. A corrupt copy is ignored. */
 function importSeen(
-  { seen }: Sections,
+  { applied: seen }: Sections,
   inWal: string | undefined,
   inTsdb: string | undefined,
 ): void {

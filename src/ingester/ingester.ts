@@ -128,7 +128,7 @@ export class Ingester implements LocalIngester {
     this.#state = "replaying";
     try {
       await this.#tenants.disk.load();
-      await this.#shipping?.missedDeletions.noteDowntime();
+      await this.#shipping?.deletions.noteLastWrite();
       const bare = await this.#tenants.openAll();
       const { directory, onCorruption } = this.#options.wal;
       this.#wal = await Wal.open(this.#options.wal, { files, clock, logger, metrics: walMetrics });
@@ -177,7 +177,7 @@ export class Ingester implements LocalIngester {
       await maintenance.cutEarly(tenant, keepSinceMs);
       this.#countSeries();
     });
-    await this.#shipping?.missedDeletions.applyAfterDowntime((name) => maintenance.flush(name));
+    await this.#shipping?.deletions.start((name) => maintenance.flush(name));
     await this.#shipping?.start();
     const { clock } = this.#deps;
     this.#timers = [
@@ -302,10 +302,9 @@ export class Ingester implements LocalIngester {
       let open = this.#tenants.getLive(tenant);
       const counting = open && this.#seriesLimit.countFor(open, rows.size);
       const failover = open && rows.isFailover ? this.#failover.prepare(open, rows) : undefined;
-      const catchingUp = this.#shipping?.missedDeletions.applyAfterPause();
       const checked = this.#starts.check(tenant, open, rows);
-      if (counting || failover || catchingUp || checked) {
-        const [next, found] = await Promise.all([checked, failover, counting, catchingUp]);
+      if (counting || failover || checked) {
+        const [next, found] = await Promise.all([checked, failover, counting]);
         rows = { ...(next ?? rows), intervalsMs: found?.intervalsMs ?? rows.intervalsMs };
         if (found?.earlier) await this.#pushEarlier(tenant, batchRows(found.earlier));
         this.#askLog(rows.size);
@@ -387,7 +386,6 @@ export class Ingester implements LocalIngester {
     });
     if (report.old !== undefined) this.#lateLog.note(tenant.name, report.old);
     tenant.lastPushMs = this.#deps.clock.monotonicMs();
-    this.#shipping?.missedDeletions.noteWrite(tenant);
     // Views end with the next call of the head: the log copies before `append` returns.
     const logged = logReport(this.#wal as Wal, tenant.name, report);
     this.#series += report.createdSeries;

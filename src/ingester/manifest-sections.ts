@@ -8,7 +8,7 @@ const entry = z.object({
   uploaded: z.boolean().optional(),
 });
 
-const seen = z.object({
+const applied = z.object({
   /** False if it is unknown which deletions the local data predates. */
   complete: z.boolean(),
   tenants: z.array(
@@ -16,6 +16,7 @@ const seen = z.object({
       tenant: z.string(),
       /** IDs of the applied deletions, each with the first sequence number that included it. */
       finished: z.array(z.tuple([z.string(), z.number()])),
+      /** If present, only these blocks are known to be older than the other finished deletions. */
       older_blocks: z.array(z.string()).optional(),
     }),
   ),
@@ -26,7 +27,7 @@ const senders = z.array(
 );
 
 export type BlockEntry = z.infer<typeof entry>;
-export type StoredSeen = z.infer<typeof seen>;
+export type AppliedDeletions = z.infer<typeof applied>["tenants"][number];
 
 export interface Sections {
   readonly sequence: Section<number>;
@@ -34,8 +35,9 @@ export interface Sections {
   readonly blocks: Section<Record<string, BlockEntry>>;
   readonly walReplaced: Section<boolean>;
   readonly dropped: Section<string>;
-  readonly seen: Section<StoredSeen>;
+  readonly applied: Section<z.infer<typeof applied>>;
   readonly lastWrite: Section<number>;
+  /** Written by releases up to 0.4.0 only. */
   readonly unchecked: Section<Record<string, number>>;
   readonly senders: Section<z.infer<typeof senders>>;
 }
@@ -46,7 +48,7 @@ export function sectionsOf(manifest: Manifest): Sections {
     blocks: manifest.section("blocks", z.record(z.string(), entry)),
     walReplaced: manifest.section("wal_replaced", z.boolean()),
     dropped: manifest.section("dropped", z.string()),
-    seen: manifest.section("series_deletions", seen),
+    applied: manifest.section("series_deletions", applied),
     lastWrite: manifest.section("last_write", z.number()),
     unchecked: manifest.section("unchecked_blocks", z.record(z.string(), z.number())),
     senders: manifest.section("senders", senders),

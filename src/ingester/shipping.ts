@@ -7,6 +7,7 @@ import type { Logger } from "../base/logger.ts";
 import { mapConcurrently } from "../base/map-concurrently.ts";
 import { unlessMissing } from "../base/own-files.ts";
 import type { Random } from "../base/random.ts";
+import { untilAborted } from "../base/until-aborted.ts";
 import type { BucketTrust } from "../blocks/bucket-trust.ts";
 import type { DeletedTenants } from "../blocks/deleted-tenants.ts";
 import { Shipper } from "../blocks/shipper.ts";
@@ -14,18 +15,18 @@ import { inBucketSinceMs } from "../blocks/upload-proof.ts";
 import type { Bucket } from "../objstore/bucket.ts";
 import type { BlockMeta } from "../tsdb/block/block-meta.ts";
 import type { DiskState } from "./disk-state.ts";
+import { LocalDeletions } from "./local-deletions.ts";
 import type { ShippingMetrics } from "./metrics.ts";
-import { MissedDeletions } from "./missed-deletions.ts";
 import type { IngesterOptions } from "./options.ts";
 import { TENANTS_OPENED_AT_ONCE, type Tenants } from "./tenants.ts";
 
-const DELETIONS_CHECK_MS = 60_000;
-const ENDING_CHECK_MS = 5_000;
 const BACK_OFF_MAX_MS = 10 * 60_000;
 /** Queriers have found a block after this long: it exceeds `bucket_index.max_stale_period` plus `sync_interval`. */
 const FOUND_AFTER_MS = 2 * 3_600_000;
 /** How long maintenance waits for proof of an upload. Its next run picks up a late response. */
 const PROOF_WAIT_MS = 2_000;
+/** After a proof that was late or failed, no other is requested for this long. */
+const PROOF_PAUSE_MS = 30_000;
 
 type ShippingOptions = Pick<
   IngesterOptions,
@@ -47,7 +48,7 @@ export interface ShippingDependencies {
   readonly logger: Logger;
   readonly metrics: ShippingMetrics;
   readonly tenants: Pick<Tenants, "all" | "allLive" | "getLive">;
-  readonly deletedTenants?: Pick<DeletedTenants, "refresh" | "isCurrent">;
+  readonly deletedTenants?: Pick<DeletedTenants, "refresh">;
   readonly trust?: BucketTrust;
   /** Returns the oldest time that the tenant's retention keeps in the bucket. */
   readonly keptSinceMs?: (tenant: string) => number;
@@ -55,7 +56,7 @@ export interface ShippingDependencies {
 }
 
 export class Shipping {
-  readonly missedDeletions: MissedDeletions;
+  readonly deletions: LocalDeletions;
   readonly #options: ShippingOptions;
   readonly #deps: ShippingDependencies;
   readonly #shippers = new Map<string, Shipper>();
@@ -71,7 +72,6 @@ export class Shipping {
   #slowProof: { readonly ulid: string; readonly sinceMs: Promise<number | undefined> } | undefined;
   #slowAtMs = Number.NEGATIVE_INFINITY;
   #timer: Timer | undefined;
-  #deletionTimers: readonly Timer[] = [];
   #running: Promise<void> = Promise.resolve();
   #failures = 0;
   #notBeforeMs = 0;
@@ -80,11 +80,20 @@ export class Shipping {
     this.#options = options;
     this.#deps = deps;
     this.#startedAtMs = deps.clock.monotonicMs();
-    this.missedDeletions = new MissedDeletions(options, deps);
+    this.deletions = new LocalDeletions(options.wal.directory, deps);
   }
 
-  async addCopies(tenant: string, ulid: string, publish: () => Promise<void>): Promise<void> {
-    await this.missedDeletions.addCopies(this.#deps.tenants.getLive(tenant), ulid, publish);
+  /** Applies final series deletions, and resolves to those of `ids` whose samples this ingester can neither serve nor upload. */
+  async confirmDeletions(
+    tenant: string,
+    ids: readonly string[],
+    signal: AbortSignal,
+  ): Promise<string[]> {
+    const ending = AbortSignal.any([signal, this.#stopped.signal]);
+    const applied = await this.deletions.confirm(tenant, ids, ending);
+    // An upload under way may lack the tombstones. The compactor lists the bucket after the response, and must find it there.
+    await untilAborted(this.#running, ending);
+    return applied;
   }
 
   async start(): Promise<void> {
@@ -97,14 +106,7 @@ export class Shipping {
         .load()
         .catch(() => undefined);
     });
-    if (this.#stopped.signal.aborted) return;
-    this.#deletionTimers = [
-      // This has its own timer, so that a slow poll does not look like a pause of the process.
-      every(clock, DELETIONS_CHECK_MS, () => this.missedDeletions.noteAwake()),
-      every(clock, DELETIONS_CHECK_MS, () => this.missedDeletions.poll()),
-      every(clock, ENDING_CHECK_MS, () => this.missedDeletions.pollEnding()),
-    ];
-    if (shipIntervalMs === 0) return;
+    if (this.#stopped.signal.aborted || shipIntervalMs === 0) return;
     this.#timer = every(clock, shipIntervalMs, async () => {
       if (clock.monotonicMs() < this.#notBeforeMs) return;
       await this.ship().catch((err: unknown) => {
@@ -116,9 +118,9 @@ export class Shipping {
   /** Aborts running uploads. The next start resumes them. */
   async stop(): Promise<void> {
     this.#timer?.cancel();
-    for (const timer of this.#deletionTimers) timer.cancel();
     this.#stopped.abort(new OpError("stopping", "the ingester is shutting down"));
-    await this.missedDeletions.stop(this.#running);
+    await this.#running;
+    await this.deletions.exclusively(async () => undefined);
   }
 
   /** Resolves when the uploads under way have ended. */
@@ -142,7 +144,7 @@ export class Shipping {
     // A wall clock that jumps ahead must not shorten the wait for an index.
     if (uploadedAtMs !== undefined && knownForMs < FOUND_AFTER_MS) return 0;
     const isResumed = this.#slowProof?.ulid === meta.ulid;
-    if (!isResumed && clock.monotonicMs() - this.#slowAtMs < DELETIONS_CHECK_MS / 2) return 0;
+    if (!isResumed && clock.monotonicMs() - this.#slowAtMs < PROOF_PAUSE_MS) return 0;
     const sinceMs =
       isResumed && this.#slowProof ? this.#slowProof.sinceMs : this.#find(tenant, meta);
     if (isResumed) this.#slowProof = undefined;
@@ -202,7 +204,6 @@ export class Shipping {
   async #shipAll(only: string | undefined): Promise<void> {
     const isLive = (name: string): boolean => this.#deps.tenants.getLive(name) !== undefined;
     let checked: Promise<void> | undefined;
-    await this.missedDeletions.applyAfterPause();
     const tenants = Array.from(this.#deps.tenants.all(), ({ name }) => name);
     for (const name of this.#shippers.keys()) {
       if (isLive(name)) continue;
@@ -216,8 +217,10 @@ export class Shipping {
       for (let name = queue.pop(); name !== undefined && !isDown; name = queue.pop()) {
         try {
           await this.#verify(name);
-          if (this.#waiting(name).length > 0) await (checked ??= this.#checkBucket());
-          await this.missedDeletions.applyPending(this.#deps.tenants.getLive(name));
+          if (this.#waiting(name).length > 0) {
+            await (checked ??= this.#checkBucket());
+            await this.deletions.catchUp(name, this.#stopped.signal);
+          }
           if (isLive(name)) await this.#shipTenant(name);
         } catch (error) {
           if (isLive(name)) failures.push(error);
@@ -274,8 +277,6 @@ export class Shipping {
       directory,
       source: "receive",
       levelMax: 1,
-      shipsTombstonesOf: (ulid: string) =>
-        this.missedDeletions.mayHaveEscaped(this.#deps.tenants.getLive(tenant), ulid),
       isOwn: (ulid: string) => this.#deps.tenants.getLive(tenant)?.blocks.has(ulid) === true,
     };
     const shipper = new Shipper(options, {
@@ -298,7 +299,6 @@ export class Shipping {
           if ((await unlessMissing(this.#deps.files.stat(path)))?.sizeBytes === sizeBytes) continue;
           throw changedOnDisk(path, "this file is gone or has another size");
         }
-        await this.missedDeletions.applyBeforeUpload(live, ulid);
       },
     });
     this.#shippers.set(tenant, shipper);

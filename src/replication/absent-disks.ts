@@ -81,7 +81,10 @@ function lossOfDisk(content: RecordContent, loss: Loss | undefined, ring: Ring):
   return isOfDisk ? loss : undefined;
 }
 
-function isInRing({ diskId, content }: DiskRecord, { view, descriptor }: Ring): boolean {
+export function isInRing(
+  { diskId, content }: DiskRecord,
+  { view, descriptor }: Pick<Ring, "view" | "descriptor">,
+): boolean {
   const serving = new Set(view.members.filter(servesReads).map(({ instance }) => instance.id));
   return descriptor.values().some((entry) => {
     const state = stateOf(entry);

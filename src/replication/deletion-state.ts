@@ -1,4 +1,4 @@
-/** What ingesters say in the ring about deletions, so that queries warn while a process cannot read them from the bucket. */
+/** What ingesters say in the ring about tenant deletions, so that queries warn while a process cannot read them from the bucket. */
 
 import { type RingView, servesReads } from "../ring/ring-view.ts";
 import { type ReplicaState, stateOf } from "./state.ts";
@@ -7,10 +7,7 @@ import { mayHoldTenant, tenantFilter } from "./tenant-filter.ts";
 /** A false positive costs only a warning, during a fault that concerns another tenant. */
 const FILTER_BYTES_MAX = 32;
 
-export type DeletionState = Pick<
-  ReplicaState,
-  "missesDeletions" | "unreadDeletions" | "deletedTenants"
->;
+export type DeletionState = Pick<ReplicaState, "missesDeletions" | "deletedTenants">;
 
 interface Listing {
   readonly isCutOff: boolean;
@@ -27,28 +24,19 @@ function filterOf(tenants: ReadonlySet<string>): string {
   return filter;
 }
 
-export function deletionState(
-  listing: Listing,
-  unreadTenants: readonly string[] = [],
-): DeletionState {
+export function deletionState(listing: Listing): DeletionState {
   const { isCutOff, latestMs } = listing;
   return {
     missesDeletions: isCutOff || undefined,
-    unreadDeletions:
-      isCutOff || unreadTenants.length === 0
-        ? undefined
-        : tenantFilter(new Set(unreadTenants), FILTER_BYTES_MAX),
     deletedTenants:
       latestMs < 0 ? undefined : { latestMs, tenantFilter: filterOf(listing.tenants()) },
   };
 }
 
-/** The ingesters that may serve samples of a deletion that has ended. */
-export function missingDeletions(view: RingView, tenant: string): string[] {
-  const misses = ({ missesDeletions, unreadDeletions }: ReplicaState): boolean =>
-    missesDeletions === true || mayHoldTenant(unreadDeletions, tenant);
+/** The ingesters that may serve samples of a tenant whose deletion has ended. */
+export function cutOffIngesters(view: RingView): string[] {
   return view.members
-    .filter((member) => servesReads(member) && misses(stateOf(member.instance)))
+    .filter((member) => servesReads(member) && stateOf(member.instance).missesDeletions)
     .map(({ instance }) => instance.id);
 }
 

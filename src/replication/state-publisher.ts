@@ -171,7 +171,6 @@ export class ReplicaStatePublisher {
         uploadedUntilMs: this.#uploadedUntilMs(),
         isWalBlocked: isWalBlocked?.() || undefined,
         missesDeletions: undefined,
-        unreadDeletions: undefined,
         deletedTenants: undefined,
         ...deletions?.(),
       }),

@@ -26,8 +26,6 @@ export interface RepairPlan {
   readonly tasks: readonly RepairTask[];
   /** Tenants with exemplars or metadata. */
   readonly exemplarTenants?: readonly string[] | undefined;
-  /** By tenant: the newest finished series deletions that the peer has applied. */
-  readonly appliedDeletions?: readonly (readonly [string, readonly string[]])[] | undefined;
 }
 
 /** Times are inclusive on both ends. */
@@ -40,8 +38,6 @@ export interface RepairTask {
 }
 
 export const PAGE_SERIES_MAX = 1024;
-/** Of a tenant, in a plan. A full list implies all deletions that finished before those in it. */
-export const APPLIED_DELETIONS_MAX = 256;
 
 export interface RepairPageRequest {
   readonly sinceMs: number;
@@ -65,8 +61,6 @@ export interface RepairPage {
   readonly scannedSeries: number;
   /** A deletion of the tenant at or after this time applies to these samples. */
   readonly createdAtMs: number;
-  /** The samples are from a block that the peer has uploaded. */
-  readonly isShipped?: boolean | undefined;
   /** Absent: this was the last page. */
   readonly next?: RepairCursor | undefined;
 }

@@ -1,7 +1,12 @@
 /** What is gone from queries is gone from every API and page. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { finishDeletions, readDeletions } from "../../src/blocks/deletions/deletions-store.ts";
+import {
+  finalizeDeletions,
+  finishDeletions,
+  readDeletions,
+} from "../../src/blocks/deletions/deletions-store.ts";
+import { during } from "./app-fixture.ts";
 import { HOUR_MS, type Process, TENANT } from "./bucket-fixture.ts";
 import { type Installation, newInstallation, SHAPES } from "./deletion-fixture.ts";
 
@@ -144,7 +149,15 @@ for (const [shape, ids] of Object.entries(SHAPES)) {
     await assert.rejects(site.flush(), /no upload/);
     await deleteSeries(site, '{email!=""}');
     await site.restart();
-    await finishDeletions(bucket, TENANT, await readDeletions(bucket, TENANT), clock.nowMs());
+    // As a compactor ends it.
+    const pending = await readDeletions(bucket, TENANT);
+    const all = pending.map(({ id }) => id);
+    await finalizeDeletions(bucket, TENANT, all);
+    for (const { app } of site.all) {
+      const { shipping } = app.parts.ingester!.ingester.localData;
+      await during(clock, shipping!.confirmDeletions(TENANT, all, new AbortController().signal));
+    }
+    await finishDeletions(bucket, TENANT, pending, clock.nowMs());
     await clock.advance(16_000);
     const paths = listPaths(clock.nowMs());
     assert.deepEqual(await showing(site.first(), paths, PRIVATE), []);

@@ -163,7 +163,7 @@ test("what somebody takes for given up and deletes during a slow upload is sent 
 
 test("tombstones go up before meta.json and whenever they change; where they cannot, the log says so", async () => {
   const port = new Port();
-  const shipper = port.shipper();
+  const shipper = port.shipper({ source: "sidecar" });
   const shipWith = async (refs: readonly number[]): Promise<number[]> => {
     const tombstones = new Map(refs.map((ref) => [ref, [{ minTimeMs: 1, maxTimeMs: 1 }]]));
     await port.files.writeFileAtomic(
@@ -191,7 +191,8 @@ for (const isRecorded of [true, false]) {
   test(`a clone ${isRecorded ? "with" : "without"} the list of uploads deletes nothing from the original's block`, async () => {
     const port = new Port();
     await port.write(1, { labels: { own: "1" } });
-    const shipAs = (replica: string) => port.shipper({ labels: { replica } }).ship();
+    const shipAs = (replica: string) =>
+      port.shipper({ source: "sidecar", labels: { replica } }).ship();
     await shipAs("a");
     if (!isRecorded) await port.files.writeFileAtomic(SHIPPED, new Uint8Array());
     const tombstones = new Map([[1, [{ minTimeMs: 1, maxTimeMs: 1 }]]]);
@@ -215,7 +216,7 @@ test("tombstones that are truncated to the size of an empty list go up with thei
     await port.write(index + 1);
     await port.files.writeFileAtomic(`${DIRECTORY}/${ulid(index + 1)}/tombstones`, bytes);
   }
-  await assert.rejects(port.shipper().ship(), /tombstones/);
+  await assert.rejects(port.shipper({ source: "sidecar" }).ship(), /tombstones/);
   assert.deepEqual(
     (await port.keys()).filter((key) => key.endsWith("tombstones")),
     [`t/${ulid(2)}/tombstones`],

@@ -35,6 +35,7 @@ test("threads on a real disk merge and copy a day [slow]", async () => {
       files: new NodeFileSystem(),
       logger: SILENT,
       registry: new Registry(),
+      awaitedIngesters: async () => [],
     },
   );
   try {

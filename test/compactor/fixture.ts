@@ -58,6 +58,8 @@ export class TestTenant {
   limitsDoubt: string | undefined;
   /** Members that cannot read lossless copies. */
   oldMembers: readonly string[] = [];
+  /** Those that have not confirmed the final series deletions. */
+  awaitedIngesters = async (): Promise<readonly string[]> => [];
   /** Runs in `compactUntil`, before the cleanup. */
   afterCompaction: ((tenant: TestTenant) => Promise<void>) | undefined;
   /** By which the wall clock of compactors is wrong. */
@@ -116,6 +118,7 @@ export class TestTenant {
         },
       },
       oldMembers: () => this.oldMembers,
+      awaitedIngesters: () => this.awaitedIngesters(),
       ownership: { ownsTenant: () => true, ownsJob: () => true },
     });
   }

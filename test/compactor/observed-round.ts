@@ -25,6 +25,7 @@ export async function observedRound(tenant: TestTenant) {
       workshop: workshopOn(files),
     }),
     metrics,
+    awaitedIngesters: async () => [],
     limits: { forTenant: () => tenant.limits },
     ownership: { ownsTenant: () => true, ownsJob: () => true },
   });

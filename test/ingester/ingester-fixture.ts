@@ -41,6 +41,7 @@ export interface FixtureOptions {
     Pick<
       IngesterDependencies,
       | "deletedTenants"
+    | "trust"
       | "perMetric"
       | "wasmInstancesMax"
       | "spareMemory"

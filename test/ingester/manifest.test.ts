@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import * as z from "zod";
 import { DiskState } from "../../src/ingester/disk-state.ts";
-import { appliedDeletions } from "../../src/ingester/seen-deletions.ts";
+import { appliedDeletions } from "../../src/ingester/local-deletions.ts";
 import { diskSection } from "../../src/replication/disk-records.ts";
 import { Manifest } from "../../src/tsdb/manifest.ts";
 import { DEFAULT_WAL_OPTIONS } from "../../src/tsdb/wal/options.ts";
@@ -45,7 +45,7 @@ test("golden bytes of the manifest and the WAL's sequence file", async () => {
   const blocks = { [`a/${ulid}`]: { min: 1699999200000, max: NOW_MS, uploaded: true } };
   disk.sections.blocks.stage(blocks);
   disk.sections.dropped.stage("1699950000000");
-  disk.sections.seen.stage({
+  disk.sections.applied.stage({
     complete: true,
     tenants: [{ tenant: "a", finished: [[id, disk.raise()]] }],
   });

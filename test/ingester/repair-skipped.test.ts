@@ -1,7 +1,6 @@
 /** Samples that a comparison could take for known or deleted. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { must } from "../../src/base/assert.ts";
 import { OpError } from "../../src/base/errors.ts";
 import { changeDeletions, finishDeletions } from "../../src/blocks/deletions/deletions-store.ts";
 import { tenantDeletionMark } from "../../src/blocks/layout.ts";
@@ -21,13 +20,6 @@ async function replaceDisks(cluster: RepairCluster, ids: string): Promise<void> 
     await cluster.clock.advance(1000);
     await cluster.untilSafe();
   }
-}
-
-async function replaceDiskAndAssertWaits(cluster: RepairCluster, id: string): Promise<void> {
-  await cluster.replaceDisk(id);
-  await cluster.clock.advance(10_000);
-  assert.equal(cluster.safety.verdict, "wait");
-  assert.match(cluster.safety.reasons.join(), /cannot tell whether .* series deletion/);
 }
 
 const OTHERS = Array.from({ length: 300 }, (_, index) => ({
@@ -50,15 +42,14 @@ for (const [place, batches] of [
   });
 }
 
-test("a backfill is copied from peers once they have read of the deletion's end [slow]", async () => {
+test("a backfill right after the deletion's end is copied", async () => {
   const cluster = await RepairCluster.start();
   await changeDeletions(cluster.bucket, "t", () => [DELETION]);
   await cluster.push("abc", "t", samples("other", 1, [NOW]));
   await cluster.clock.advance(1000);
   await finishDeletions(cluster.bucket, "t", [DELETION], cluster.clock.nowMs());
   await cluster.push("abc", "t", samples("m", 5, [NOW - 1000]));
-  await replaceDiskAndAssertWaits(cluster, "a");
-  await cluster.untilSafe();
+  await replaceDisks(cluster, "a");
   assert.deepEqual(await cluster.read("a", "t"), await cluster.read("b", "t"));
 });
 
@@ -84,66 +75,45 @@ test("copies of a backfill stay although the clock dates them before the deletio
   assert.deepEqual(await cluster.read("a", "t"), await cluster.read("b", "t"));
 });
 
-for (const [ageMs, isShipped, verdict] of [
-  [1000, true, "wait"],
-  [48 * HOUR_MS, false, "wait"],
-  [48 * HOUR_MS, true, "safe"],
+const MIDDLE = { ...DELETION, minTimeMs: NOW - 2500, maxTimeMs: NOW - 1500 };
+
+async function timesOn(cluster: RepairCluster, id: string): Promise<number[]> {
+  const [points = []] = Object.values(await cluster.read(id, "t"));
+  return points.map(([timeMs]) => timeMs - NOW);
+}
+
+for (const [isFinal, copied] of [
+  [false, [-3000, -2000, -1000]],
+  [true, [-3000, -1000]],
 ] as const) {
-  test(`a backfill ${ageMs} ms old in a block dated too early, uploaded ${isShipped}: ${verdict}`, async (t) => {
+  test(`the samples of a pending deletion are ${isFinal ? "left out once it is final" : "copied while it can be abandoned"}`, async () => {
     const cluster = await RepairCluster.start();
-    await finishDeletions(cluster.bucket, "t", [DELETION], NOW + HOUR_MS);
-    await cluster.push("c", "t", samples("m", 5, [NOW - ageMs]));
-    const { fixture } = cluster.node("c");
-    await fixture.flush();
-    t.mock.method(
-      must(fixture.ingester.localData.shipping, "a bucket"),
-      "isShipped",
-      () => isShipped,
-    );
-    if (verdict === "wait") await replaceDiskAndAssertWaits(cluster, "a");
-    else await replaceDisks(cluster, "a");
-    assert.deepEqual(await cluster.read("a", "t"), {});
+    await cluster.push("c", "t", samples("m", 1, [NOW - 3000, NOW - 2000, NOW - 1000]));
+    await changeDeletions(cluster.bucket, "t", () => [{ ...MIDDLE, isFinal }]);
+    await replaceDisks(cluster, "a");
+    assert.deepEqual(await timesOn(cluster, "a"), copied);
   });
 }
 
-test("what a peer has deleted by its own tombstones is not copied [slow]", async () => {
+test("a page that was fetched before a deletion finished is not stored", async (t) => {
   const cluster = await RepairCluster.start();
   await cluster.push("c", "t", samples("m", 1, [NOW - 3000, NOW - 2000, NOW - 1000]));
-  const middle = { ...DELETION, minTimeMs: NOW - 2500, maxTimeMs: NOW - 1500 };
-  await changeDeletions(cluster.bucket, "t", () => [middle]);
-  await replaceDisks(cluster, "ab");
-  await finishDeletions(cluster.bucket, "t", [middle], cluster.clock.nowMs());
-  await cluster.clock.advance(61_000);
-  const plan = await cluster.node("a").source.plan({ sinceMs: 0, rangeMs: HOUR_MS });
-  assert.deepEqual(plan.appliedDeletions, [["t", [middle.id]]]);
-  await replaceDisks(cluster, "c");
-  const [points = []] = Object.values(await cluster.read("c", "t"));
-  assert.deepEqual(
-    points.map(([timeMs]) => timeMs - NOW),
-    [-3000, -1000],
-  );
-});
-
-test("nor what a peer could not prove to be deleted, if its block is older than the deletion [slow]", async () => {
-  const cluster = await RepairCluster.start();
-  await cluster.push("c", "t", samples("m", 1, [NOW - 1000]));
-  await cluster.node("c").fixture.flush();
-  // As after an upgrade from release 0.2.0.
-  await cluster.node("c").fixture.files.remove("/data/wal/~sequence.tmp");
-  await cluster.node("c").fixture.files.syncDirectory("/data/wal");
-  await cluster.crash("c");
-  await cluster.clock.advance(1000);
-  await finishDeletions(cluster.bucket, "t", [DELETION], cluster.clock.nowMs());
-  await cluster.start("c");
-  await cluster.push("c", "t", samples("m", 1, [NOW]));
-  await cluster.clock.advance(1000);
-  await cluster.node("c").fixture.flush();
-  await replaceDiskAndAssertWaits(cluster, "a");
-  const [points = []] = Object.values(await cluster.read("a", "t"));
-  assert.deepEqual(
-    points.map(([timeMs]) => timeMs - NOW),
-    [0],
-  );
+  const { source, fixture } = cluster.node("c");
+  const page = source.page.bind(source);
+  const finishing = t.mock.method(source, "page", async (...request: Parameters<typeof page>) => {
+    finishing.mock.restore();
+    const fetched = await page(...request);
+    await changeDeletions(cluster.bucket, "t", () => [{ ...MIDDLE, isFinal: true }]);
+    await fixture.ingester.localData.shipping!.confirmDeletions(
+      "t",
+      [MIDDLE.id],
+      new AbortController().signal,
+    );
+    await finishDeletions(cluster.bucket, "t", [MIDDLE], cluster.clock.nowMs());
+    return fetched;
+  });
+  await replaceDisks(cluster, "a");
+  assert.deepEqual(await timesOn(cluster, "a"), [-3000, -1000]);
 });
 
 /** "a" compares, the clocks are corrected, and it misses a push. */

@@ -32,18 +32,12 @@ test("a start after a long downtime waits 2 s for a silent bucket [slow]", async
   for (let ms = 0; ms < 2500; ms += 5) await clock.advance(5);
   assert.equal(ingester.status.state, "running");
   await started;
-  assert.deepEqual(
-    ingester.localData.shipping?.missedDeletions.unreadTenants().sort(),
-    TENANTS.toSorted(),
-  );
 });
 
-test("a push after a suspension waits 500 ms for a silent bucket [slow]", async () => {
+test("a push after a suspension does not wait for a silent bucket", async () => {
   const { clock, fixture } = await beforeSilence();
   const nowMs = clock.nowMs.bind(clock);
   clock.nowMs = () => nowMs() + AWAY_MS;
-  const pushed = fixture.push("t0", series("new"));
-  for (let ms = 0; ms < 900; ms += 5) await clock.advance(5);
+  await fixture.push("t0", series("new"));
   assert.deepEqual(Object.keys(await fixture.read("t0")).sort(), ["__name__=new", "__name__=old"]);
-  await pushed;
 });

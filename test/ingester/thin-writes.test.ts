@@ -2,7 +2,6 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { changeDeletions, finishDeletions } from "../../src/blocks/deletions/deletions-store.ts";
 import { planReads, ReadQuorum } from "../../src/replication/completeness.ts";
 import { requestMarks } from "../../src/replication/repair/marks.ts";
 import type { Quorum } from "../../src/replication/state/quorums.ts";
@@ -119,12 +118,9 @@ test("the warning stays if the only copy was lost", async () => {
   await scene.assertKeepsWarning();
 });
 
-test("the warning stays if a series deletion kept samples from being copied", async () => {
+test("the warning stays while unreadable series deletions keep samples from being copied", async () => {
   const scene = await Scene.start();
-  const deletion = { id: "01ARZ3NDEKTSV4RRFFQ69G5FAW", requestedAtMs: NOW, selectors: ["first"] };
-  const all = [{ ...deletion, minTimeMs: 0, maxTimeMs: NOW }];
-  await changeDeletions(scene.cluster.bucket, "t", () => all);
-  await finishDeletions(scene.cluster.bucket, "t", all, NOW);
+  await scene.cluster.bucket.put("t/series-deletions-finished.json", Buffer.from("{"));
   scene.quorum = TWO_COPIES;
   await scene.assertKeepsWarning();
   assert.equal(scene.cluster.safety.verdict, "wait");

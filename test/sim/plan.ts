@@ -17,6 +17,8 @@ export interface RunPlan extends Partial<Changes> {
   readonly repairs?: boolean;
   /** Every ingester has a ruler beside it. */
   readonly rulers?: boolean;
+  /** A run of deletion-run.ts. */
+  readonly deletions?: { readonly localRetentionMs: number };
   /** An HA pair pushes too, and its first replica stops at this time. */
   readonly haFailoverAtMs?: number | undefined;
   readonly network: SimNetworkOptions;

@@ -10,6 +10,7 @@ import type { EncodedSeriesSet } from "../../src/storage/encoded-series.ts";
 import { readSeriesSet } from "../testkit/read-series-set.ts";
 import { BucketWatch } from "./bucket-watch.ts";
 import { convergenceFaults, isConverged } from "./convergence.ts";
+import { planDeletionRun, runDeletion } from "./deletion-run.ts";
 import type { Operation, SingleStart } from "./operation-plan.ts";
 import { Operator } from "./operations.ts";
 import { losesDisk, mayLoseAllCopies, planRun, type RunPlan } from "./plan.ts";
@@ -41,8 +42,17 @@ const FORGET_AFTER_MS = 30_000;
 const OPERATE_MS_MAX = 600_000;
 const SETTLE_MS_MAX = 120_000;
 
-export function run(seed: number, logger: Logger): Promise<RunReport> {
-  return runPlan(planRun(seed), logger);
+/** One seed in so many also has a run with a series deletion. It shares no factor with the number of hazards. */
+const DELETION_EVERY = 3;
+
+export async function run(seed: number, logger: Logger): Promise<RunReport> {
+  const report = await runPlan(planRun(seed), logger);
+  if (seed % DELETION_EVERY !== 0) return report;
+  const plan = planDeletionRun(seed);
+  const faults = (await runDeletion(plan, logger)).map(
+    (one) => `deletion (${plan.hazard}): ${one}`,
+  );
+  return { ...report, faults: [...report.faults, ...faults] };
 }
 
 export async function runPlan(plan: RunPlan, logger: Logger): Promise<RunReport> {

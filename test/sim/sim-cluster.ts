@@ -10,6 +10,7 @@ import { SimNetwork } from "../testkit/sim-network.ts";
 import type { RunPlan } from "./plan.ts";
 import { SimBucket } from "./sim-bucket.ts";
 import { SimClock } from "./sim-clock.ts";
+import { INDEX_REFRESH_MS } from "./sim-compactor.ts";
 import { type Role, type SimMachine, SimProcess } from "./sim-process.ts";
 import { SimRpc } from "./sim-rpc.ts";
 
@@ -252,18 +253,30 @@ function configOf(plan: RunPlan, settings: Settings, node: SimNode, isAlone: boo
     dataDir: "data",
     server: { ...defaults.server },
     storage: { ...defaults.storage, backend: "s3" },
-    storeGateway: { ...defaults.storeGateway, syncDir: "data/sync" },
+    storeGateway: {
+      ...defaults.storeGateway,
+      syncDir: "data/sync",
+      ...(plan.deletions && { syncIntervalMs: INDEX_REFRESH_MS }),
+    },
     limits: {
       ...defaults.limits,
       acceptHaSamples: plan.haFailoverAtMs !== undefined,
       haTrackerUpdateTimeoutMs: 1_500,
       haTrackerUpdateTimeoutJitterMaxMs: 0,
       haTrackerFailoverTimeoutMs: 4_000,
+      adminApiEnabled: plan.deletions !== undefined,
       ingestionRate: 1e9,
       ingestionBurstSize: 1e9,
       ingestionTenantShardSize: settings.shardSize,
     },
-    tsdb: { ...defaults.tsdb, dir: "data/tsdb" },
+    tsdb: {
+      ...defaults.tsdb,
+      dir: "data/tsdb",
+      ...(plan.deletions && {
+        retentionPeriodMs: plan.deletions.localRetentionMs,
+        shipIntervalMs: 2_000,
+      }),
+    },
     ingester: {
       ...defaults.ingester,
       repair: { ...defaults.ingester.repair, enabled: plan.repairs === true },

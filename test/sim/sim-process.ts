@@ -5,7 +5,7 @@
 
 import assert from "node:assert/strict";
 import { Registry } from "prom-client";
-import type { Context, Overview } from "../../src/app/module.ts";
+import type { Context } from "../../src/app/module.ts";
 import { sharesBucket } from "../../src/app/open-bucket.ts";
 import {
   bucketIndexesOptions,
@@ -22,6 +22,7 @@ import { BucketIndexes } from "../../src/blocks/bucket-indexes.ts";
 import { Cluster } from "../../src/cluster/cluster.ts";
 import { volumeFiles } from "../../src/cluster/ring-names.ts";
 import { Rings } from "../../src/cluster/rings.ts";
+import type { Compactor } from "../../src/compactor/compactor.ts";
 import type { Config } from "../../src/config/config.ts";
 import { defaultConfig } from "../../src/config/defaults.ts";
 import { Distributor } from "../../src/distributor/distributor.ts";
@@ -40,6 +41,7 @@ import { allSamples, gatewaysOfRing } from "../../src/querier/sources/all-sample
 import { IngesterQueryable } from "../../src/querier/sources/ingesters/ingester-queryable.ts";
 import { watchBucketChanges } from "../../src/replication/bucket-changes.ts";
 import { BucketGate, bucketSection } from "../../src/replication/bucket-gate.ts";
+import { confirmerOf } from "../../src/replication/deletion-confirmations.ts";
 import { ReplicatedAppender } from "../../src/replication/push/replicated-appender.ts";
 import { ringDigest } from "../../src/replication/ring-digest.ts";
 import type { RingMember } from "../../src/replication/ring-member.ts";
@@ -61,16 +63,18 @@ import { cutHere } from "../testkit/cut-here.ts";
 import type { MemoryBucket } from "../testkit/memory-bucket.ts";
 import type { MemoryFileSystem } from "../testkit/memory-file-system.ts";
 import type { SimNetwork } from "../testkit/sim-network.ts";
+import { NO_OVERVIEW } from "./no-overview.ts";
 import type { Retirement } from "./operation-plan.ts";
 import { ProcessNetwork } from "./process-network.ts";
 import { ProcessClock, type SimClock } from "./sim-clock.ts";
+import { simCompactor, withDeletions } from "./sim-compactor.ts";
 import { type SimRepair, simRepair } from "./sim-repair.ts";
 import type { ServingEndpoint, SimRpc } from "./sim-rpc.ts";
 import { SimRuler } from "./sim-ruler.ts";
 
 const DEFAULTS = defaultConfig();
 
-export type Role = "ingester" | "distributor" | "querier" | "store-gateway";
+export type Role = "ingester" | "distributor" | "querier" | "store-gateway" | "compactor";
 
 export interface SimProcessOptions {
   readonly name: string;
@@ -97,14 +101,6 @@ export interface SimMachine {
 
 export const RPC_PORT = 9095;
 
-const NO_OVERVIEW: Overview = {
-  services: () => [],
-  readiness: () => ({ isReady: true, reasons: [] }),
-  notices: () => [],
-  tenants: () => [],
-  whyStarting: () => "",
-};
-
 export class SimProcess {
   readonly options: SimProcessOptions;
   readonly clock: ProcessClock;
@@ -113,6 +109,7 @@ export class SimProcess {
   readonly distributor: Distributor | undefined;
   readonly queryable: Queryable | undefined;
   readonly ruler: SimRuler | undefined;
+  readonly compactor: Compactor | undefined;
   readonly #gateway: StoreGatewayComponent | undefined;
   #tenantLimits: Config["limits"];
   readonly #ingester: Ingester | undefined;
@@ -123,7 +120,7 @@ export class SimProcess {
   readonly #member: RingMember | undefined;
   readonly #machine: SimMachine;
   readonly #bucketGate: BucketGate;
-  readonly #bucket: Bucket;
+  readonly bucket: Bucket;
   readonly #manifest: Manifest;
   #records: ReturnType<typeof bucketRecords> | undefined;
   #served: ServingEndpoint | undefined;
@@ -157,7 +154,7 @@ export class SimProcess {
       onHealth: () => undefined,
       clock: this.clock,
     });
-    this.#bucket = guarded(machine.bucket, () => this.#bucketGate);
+    this.bucket = guarded(machine.bucket, () => this.#bucketGate);
     switch (options.role) {
       case "ingester": {
         const member = this.rings.ingesterMember();
@@ -177,7 +174,10 @@ export class SimProcess {
         break;
       case "querier":
         this.#member = this.rings.serviceMember("querier");
-        this.queryable = this.#newQueryable(context);
+        this.queryable = withDeletions(this.#newQueryable(context), context, this.bucket);
+        break;
+      case "compactor":
+        this.compactor = simCompactor(context, this, machine.rpc);
         break;
       case "store-gateway":
         this.#member = this.rings.shardingMember("storeGateway");
@@ -202,6 +202,7 @@ export class SimProcess {
       ingester: this.#ingester,
       gateway: this.#gateway?.gateway,
       repair: this.#repair?.source,
+      confirmer: this.#ingester && confirmerOf(this.#ingester.localData),
       epochMs: () => this.#lifecycler?.epochMs,
       ringDigest: () => ringDigest(this.rings.ingester.view),
     };
@@ -220,6 +221,7 @@ export class SimProcess {
     await this.#member?.enter(this.address);
     await this.#member?.ready();
     await this.#gateway?.start();
+    await this.compactor?.start();
     this.#haTracker?.start();
     this.distributor?.start();
     this.ruler?.ruler.start();
@@ -258,6 +260,7 @@ export class SimProcess {
     this.distributor?.stop();
     this.#haTracker?.stop();
     await this.#gateway?.stop();
+    await this.compactor?.stop();
     await this.#member?.leave({ unregister: true });
     await this.#lifecycler?.leave();
     await this.#repair?.repair.stop();
@@ -334,7 +337,7 @@ export class SimProcess {
       onDataLoss: () => member.reportLoss(),
       publishDropped: async (dropped) => await this.#publisher?.publishDropped(dropped),
       storage: {
-        bucket: this.#bucket,
+        bucket: this.bucket,
         afterUpload: (tenant, meta) => {
           this.#records?.coverage.noteUpload(tenant, meta);
           this.#records?.records.noteUpload();
@@ -348,12 +351,12 @@ export class SimProcess {
   #newLifecycler(context: Context, ingester: Ingester, member: RingMember): Lifecycler {
     const { rings, options } = this;
     const own = { rings, member, ingester, isSingleProcess: options.isAlone, limits: this.#limits };
-    const publisher = statePublisher(context, own, this.#bucket);
+    const publisher = statePublisher(context, own, this.bucket);
     this.#publisher = publisher;
     this.#records = bucketRecords(
       context,
       { ...own, manifest: this.#manifest, gate: this.#bucketGate },
-      this.#bucket,
+      this.bucket,
     );
     return new Lifecycler(
       { ...lifecyclerOptions(context.config), sharesBucket: sharesBucket(context) },
@@ -370,7 +373,7 @@ export class SimProcess {
   }
 
   #newRepair(context: Context, ingester: Ingester, member: RingMember): SimRepair {
-    const [{ rpc }, bucket] = [this.#machine, this.#bucket];
+    const [{ rpc }, bucket] = [this.#machine, this.bucket];
     return simRepair(context, ingester, {
       limits: this.#limits,
       bucket,
@@ -388,7 +391,7 @@ export class SimProcess {
     return new BucketIndexes(bucketIndexesOptions(config), {
       ...machine,
       registry,
-      bucket: this.#bucket,
+      bucket: this.bucket,
       changes: watchBucketChanges(this.rings.ingester, this.clock),
     });
   }
@@ -400,7 +403,7 @@ export class SimProcess {
       ...machine,
       registry,
       files: this.options.disk,
-      bucket: this.#bucket,
+      bucket: this.bucket,
       indexes: this.#newIndexes(context),
       ring: { owners, instanceId: this.options.name },
     });
@@ -452,7 +455,7 @@ export class SimProcess {
   }
 
   #newRuler(context: Context): SimRuler {
-    const [{ notifications }, bucket] = [this.#machine, this.#bucket];
+    const [{ notifications }, bucket] = [this.#machine, this.bucket];
     return new SimRuler(context, {
       cluster: this.cluster,
       rings: this.rings,

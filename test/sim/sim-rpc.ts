@@ -5,6 +5,7 @@
 import { must } from "../../src/base/assert.ts";
 import { OpError } from "../../src/base/errors.ts";
 import type { Instance } from "../../src/ring/instance.ts";
+import type { DeletionConfirmer } from "../../src/rpc/calls/deletions.ts";
 import { epochMismatch } from "../../src/rpc/epoch.ts";
 import { remoteError } from "../../src/rpc/http/peer-error.ts";
 import type { IngesterClient } from "../../src/rpc/ingester.ts";
@@ -23,6 +24,7 @@ export interface ServingEndpoint extends Endpoint {
   readonly ingester: IngesterClient | undefined;
   readonly gateway: StoreGatewayClient | undefined;
   readonly repair: RepairPeer | undefined;
+  readonly confirmer: DeletionConfirmer | undefined;
   readonly epochMs: () => number | undefined;
   readonly ringDigest: () => string;
 }
@@ -39,6 +41,8 @@ export class SimRpc {
   readonly #open = new Map<Endpoint, Set<() => void>>();
   /** Milliseconds more for each way to and from a host. */
   readonly slowMs = new Map<string, number>();
+  /** Runs at an ingester before it confirms deletions. */
+  beforeConfirmation: ((ingester: Instance) => Promise<void> | void) | undefined;
 
   constructor(network: SimNetwork, clock: SimClock) {
     this.#network = network;
@@ -117,6 +121,17 @@ export class SimRpc {
       page: (tenant, request, signal) => call((peer) => peer.page(tenant, request), signal),
       exemplarPage: (tenant, request, signal) =>
         call((peer) => peer.exemplarPage(tenant, request), signal),
+    };
+  }
+
+  confirmer(from: Endpoint, instance: Instance): DeletionConfirmer {
+    return {
+      confirmDeletions: (tenant, ids, signal) =>
+        this.#timed(from, instance, signal, async (endpoint) => {
+          mustBeLifeOf(instance, endpoint);
+          await this.beforeConfirmation?.(instance);
+          return await endpoint.confirmer!.confirmDeletions(tenant, ids, signal);
+        }),
     };
   }
 

@@ -2,8 +2,10 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { LocalBlocks } from "../../src/ingester/local-blocks.ts";
 import { RingMember } from "../../src/replication/ring-member.ts";
 import { SILENT } from "../testkit/loggers.ts";
+import { planDeletionRun, runDeletion } from "./deletion-run.ts";
 import { planFaults, planRun, type RunPlan } from "./plan.ts";
 import { run, runPlan } from "./run.ts";
 
@@ -14,6 +16,18 @@ for (const seed of [8, 23, 40]) {
     assert.ok(acknowledged > 0);
   });
 }
+
+for (const seed of [3, 6, 7]) {
+  const plan = planDeletionRun(seed);
+  test(`a series deletion ends, and nothing returns: ${plan.hazard} [slow]`, async () => {
+    assert.deepEqual(await runDeletion(plan, SILENT), []);
+  });
+}
+
+test("a deletion that no ingester applies is noticed [slow]", async (t) => {
+  t.mock.method(LocalBlocks.prototype, "addTombstones", async () => undefined);
+  assert.match((await runDeletion(planDeletionRun(3), SILENT)).join(), /has the deleted sample/);
+});
 
 test("a seed replays exactly [slow]", async () => {
   const first = await run(11, SILENT);

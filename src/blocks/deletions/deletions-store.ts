@@ -77,6 +77,19 @@ export async function readDeletionHistory(
   ];
 }
 
+/** Makes these pending requests final. Returns all that are pending. */
+export async function finalizeDeletions(
+  bucket: Bucket,
+  tenant: string,
+  ids: readonly string[],
+): Promise<readonly SeriesDeletion[]> {
+  const changes = ({ id, isFinal }: SeriesDeletion): boolean => !isFinal && ids.includes(id);
+  const { deletions } = await changeDeletions(bucket, tenant, (all) =>
+    all.some(changes) ? all.map((one) => (changes(one) ? { ...one, isFinal: true } : one)) : all,
+  );
+  return deletions;
+}
+
 /** Moves deletions to the finished list, in which the time of the request is replaced by `nowMs`. */
 export async function finishDeletions(
   bucket: Bucket,
@@ -89,12 +102,11 @@ export async function finishDeletions(
     all.filter(({ id }) => !ids.has(id));
   await changeList(bucket, finishedFile(tenant), (all) => {
     let bytes = 0;
-    return [...finished.map((one) => ({ ...one, requestedAtMs: nowMs })), ...others(all)].filter(
-      (one) => {
-        bytes += Buffer.byteLength(JSON.stringify(one));
-        return bytes <= FINISHED_MAX_BYTES;
-      },
-    );
+    const added = finished.map(({ isFinal: _, ...one }) => ({ ...one, requestedAtMs: nowMs }));
+    return [...added, ...others(all)].filter((one) => {
+      bytes += Buffer.byteLength(JSON.stringify(one));
+      return bytes <= FINISHED_MAX_BYTES;
+    });
   });
   await changeDeletions(bucket, tenant, others);
 }

@@ -43,8 +43,8 @@ export interface KnownDeletionsDependencies {
     DeletedTenants,
     "deletedAtMs" | "markedAtMs" | "hasMissed" | "isHidden" | "isCurrent" | "refresh"
   >;
-  /** The names of those that cannot read the tenant's deletions. */
-  readonly cutOffIngesters?: (tenant: string) => readonly string[];
+  /** The names of those that cannot read the deleted tenants. */
+  readonly cutOffIngesters?: () => readonly string[];
   /** No ingester knows of a later deletion of the tenant. */
   readonly deletedByMs?: (tenant: string) => number;
 }
@@ -106,12 +106,12 @@ export class KnownDeletions {
       const warning = `samples may be missing: ${misdatedText(tenant, early)}`;
       return { cuts, version: `${version},misdated`, warning };
     }
-    if (failure === undefined) return { cuts, version, ...this.#missedBy(tenant, version) };
+    if (failure === undefined) return { cuts, version, ...this.#missedBy(tenant) };
     // A tenant that may not delete gets no new deletions during an outage.
     const isFresh = isEnabled
       ? clock.monotonicMs() - knownAtMs < this.#options.staleMaxMs
       : knownAtMs > -Infinity;
-    if (failure.isOutage && isFresh) return { cuts, version, ...this.#missedBy(tenant, version) };
+    if (failure.isOutage && isFresh) return { cuts, version, ...this.#missedBy(tenant) };
     const warning = deletionWarning(`cannot read the series deletions: ${failure.message}`);
     return { cuts, version, warning };
   }
@@ -129,19 +129,19 @@ export class KnownDeletions {
 
   /** Those that do not depend on series deletions. */
   tenantWarnings(tenant: string): string[] {
-    const { warning } = this.#missedBy(tenant, "");
+    const { warning } = this.#missedBy(tenant);
     return warning === undefined ? [] : [warning];
   }
 
-  /** Once a deletion has ended, only the ingesters that have heard of it leave its samples out. */
-  #missedBy(tenant: string, version: string): Pick<KnownState, "warning"> {
+  /** Once a tenant's deletion has ended, only the ingesters that have heard of it leave its samples out. */
+  #missedBy(tenant: string): Pick<KnownState, "warning"> {
     const { deletedTenants, cutOffIngesters, deletedByMs } = this.#deps;
     if (deletedTenants?.hasMissed(deletedByMs?.(tenant) ?? -1) === true) {
       const cause = "the tenant may have been deleted while this process cannot read the bucket";
       return { warning: deletionWarning(cause) };
     }
-    const hasDeleted = version !== "" || deletedTenants?.deletedAtMs(tenant) !== undefined;
-    const names = hasDeleted ? (cutOffIngesters?.(tenant) ?? []) : [];
+    const hasDeleted = deletedTenants?.deletedAtMs(tenant) !== undefined;
+    const names = hasDeleted ? (cutOffIngesters?.() ?? []) : [];
     if (names.length === 0) return {};
     const who = names.length === 1 ? names[0] : `${names[0]} and other ingesters`;
     return { warning: deletionWarning(`${who} cannot read the deletions in the bucket`) };

@@ -18,6 +18,8 @@ export interface SeriesDeletion {
   readonly minTimeMs: number;
   readonly maxTimeMs: number;
   readonly requestedAtMs: number;
+  /** It can no longer be abandoned, so ingesters apply it to their disks. */
+  readonly isFinal?: boolean;
 }
 
 /** What the object says. */
@@ -42,7 +44,9 @@ const schema = z.object({
     }),
   ),
   last_requested_at: time,
-  /** CRC-32C of the text of what stands before it, in hexadecimal. */
+  /** IDs. Outside the checksum, so that release 0.4.0 reads the list. */
+  final: z.array(z.string()).optional(),
+  /** CRC-32C of the text of `deletions` and `last_requested_at`, in hexadecimal. */
   crc32c: z.string(),
 });
 
@@ -58,10 +62,12 @@ export function encodeDeletions({ deletions, lastRequestedAtMs }: DeletionList):
     max_time: deletion.maxTimeMs,
     requested_at: deletion.requestedAtMs,
   }));
+  const final = deletions.filter(({ isFinal }) => isFinal).map(({ id }) => id);
   const json = {
     version: VERSION,
     deletions: rows,
     last_requested_at: lastRequestedAtMs,
+    ...(final.length > 0 && { final }),
     crc32c: checksum(rows, lastRequestedAtMs),
   };
   return new TextEncoder().encode(JSON.stringify(json));
@@ -94,6 +100,7 @@ export function decodeDeletions(bytes: Uint8Array, file: string): DeletionList {
     minTimeMs: row.min_time,
     maxTimeMs: row.max_time,
     requestedAtMs: row.requested_at,
+    ...(parsed.data.final?.includes(row.id) && { isFinal: true }),
   }));
   return { deletions, lastRequestedAtMs: lastMs };
 }

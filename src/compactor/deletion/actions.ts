@@ -94,6 +94,7 @@ export const DOUBTS = [
   "successor",
   "restore",
   "no-compact",
+  "ingester",
 ] as const;
 
 /** Why something is kept that might otherwise be destroyed. */

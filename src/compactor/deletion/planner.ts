@@ -8,14 +8,12 @@ import type { EmptiedBlock, PartialBlock } from "../../blocks/bucket-index.ts";
 import { contentsOf } from "../../blocks/content.ts";
 import { type Expiration, NO_EDITS_APPLIED } from "../../blocks/deletion-mark.ts";
 import type { SeriesDeletion } from "../../blocks/deletions/series-deletions.ts";
-import { DELETION_MARK_FILE, META_FILE, NO_COMPACT_MARK_FILE } from "../../blocks/layout.ts";
+import { DELETION_MARK_FILE, META_FILE } from "../../blocks/layout.ts";
 import type { BlockMeta } from "../../tsdb/block/block-meta.ts";
 import type { Inventory, StoredMark } from "../inventory.ts";
 import type { CompactorOptions } from "../options.ts";
-import { dayCopiesOf } from "../plan/day-copies.ts";
-import { editsOf, isTouchedBy, lossesOf, NO_EDITS, type Wishes } from "../plan/edits.ts";
+import { editsOf, lossesOf, NO_EDITS, type Wishes } from "../plan/edits.ts";
 import { expiryTimesMs } from "../plan/expiry.ts";
-import { hasBeenThrough } from "../plan/hints.ts";
 import type { Job } from "../plan/job.ts";
 import type { ExpiredBlock } from "../plan/retention.ts";
 import { resolutionOf } from "../plan/stream.ts";
@@ -32,6 +30,7 @@ import { CLOCK_TOLERANCE_MS, type Times } from "./clock-check.ts";
 import { afterGaps } from "./clock-gaps.ts";
 import { isEmptied, MarkReview } from "./mark-review.ts";
 import { newlyMisdated } from "./misdated.ts";
+import { blockedBy, blocksWithoutUndo, erasedDeletions } from "./series-requests.ts";
 
 const DAY_MS = 86_400_000;
 
@@ -49,12 +48,13 @@ export interface DeletionSettings {
 }
 
 export interface DeletionPlan {
-  /** In this order: unmarks, marks, repairs, the bucket index, deletes, finished series deletions. */
+  /** In this order: unmarks, marks, repairs, the bucket index, deletes. */
   readonly unmarks: readonly UnmarkAction[];
   readonly marks: readonly MarkAction[];
   readonly repairs: readonly RepairAction[];
   readonly deletes: readonly DeleteAction[];
-  readonly finished: readonly SeriesDeletion[];
+  /** Series deletions that finish once the ingesters have confirmed them. */
+  readonly erased: readonly SeriesDeletion[];
   readonly misdated: readonly SeriesDeletion[];
   /** For the bucket index. */
   readonly partial: readonly PartialBlock[];
@@ -126,7 +126,8 @@ export function planDeletions(
   pushAll(marks, retentionMarks(expired, times.nowMs));
   if (mayExpire && partialDelayMs > 0)
     pushAll(marks, abandonedMarks(inventory, partial, partialDelayMs, times));
-  const changes = { unmarks, marks, held, partial, review };
+  const withoutUndo = blocksWithoutUndo(inventory, settings.plan.deletions);
+  const changes = { unmarks, marks, held, partial, review, withoutUndo };
   const scheduled = schedule(inventory, changes, settings.options, times);
   const isClockSure = (times.doubt ?? startupHold(settings.options, times)) === undefined;
   return {
@@ -134,7 +135,10 @@ export function planDeletions(
     marks,
     ...scheduled,
     emptied: emptiedBlocks(inventory, scheduled.deletes, settings),
-    finished: pause === undefined ? finishedDeletions(inventory, settings, times) : [],
+    erased:
+      pause === undefined && isClockSure
+        ? erasedDeletions(inventory, settings.plan.deletions, settings.options, times)
+        : [],
     misdated: newlyMisdated(settings.plan.deletions, times, isClockSure),
     partial,
     doubts: [
@@ -212,24 +216,6 @@ function doubtsOf(inventory: Inventory, settings: DeletionSettings, times: Times
     ),
   ];
   return all.flatMap(([reason, message]) => (message === undefined ? [] : [{ reason, message }]));
-}
-
-/** No job rewrites a block with a no-compact mark, so the request never finishes. */
-function blockedBy(
-  deletion: SeriesDeletion,
-  { metas, marks, listed, rewritable }: Inventory,
-): string | undefined {
-  const block = metas.find(
-    (meta) =>
-      listed.get(meta.ulid)?.marks.has(NO_COMPACT_MARK_FILE) &&
-      !rewritable.has(meta.ulid) &&
-      !marks.has(meta.ulid) &&
-      awaits(meta, deletion),
-  );
-  return (
-    block &&
-    `series deletion ${deletion.id} waits for block ${block.ulid}, which is marked no-compact`
-  );
 }
 
 function redundantMarks({ redundant }: TenantPlan, blocks: readonly BlockMeta[]): MarkAction[] {
@@ -321,12 +307,14 @@ interface Changes extends Pick<DeletionPlan, "marks" | "unmarks" | "partial"> {
   /** Why each of these marked blocks must stay. */
   readonly held: ReadonlyMap<string, string>;
   readonly review: MarkReview;
+  /** Blocks that only wait for queriers to find their successors. */
+  readonly withoutUndo: ReadonlySet<string>;
 }
 
 /** When each marked block goes. */
 function schedule(
   { marks: stored, listed, strayMarks, repaired, metas }: Inventory,
-  { marks: added, unmarks, held, partial, review }: Changes,
+  { marks: added, unmarks, held, partial, review, withoutUndo }: Changes,
   options: CompactorOptions,
   times: Times,
 ): Pick<DeletionPlan, "repairs" | "deletes" | "pending"> {
@@ -371,7 +359,11 @@ function schedule(
     // What had expired when a bulk was marked belongs to it, though a later job marked it.
     const expiration = expirationOf(mark);
     const isBulk = expiration !== undefined && (expiration.isBulk || expiration.atMs <= lastBulkMs);
-    const delayMs = Math.max(options.deletionDelayMs, isBulk ? options.retentionChangeDelayMs : 0);
+    const usualMs = Math.min(
+      options.deletionDelayMs,
+      withoutUndo.has(ulid) ? options.finalDeletionDelayMs : Infinity,
+    );
+    const delayMs = Math.max(usualMs, isBulk ? options.retentionChangeDelayMs : 0);
     // The delay must be over by both clocks, and starts again when a block is copied in with its mark.
     const isWhole = block.files.has(META_FILE);
     const copiedMs = block.files.get(META_FILE)?.modifiedMs ?? 0;
@@ -446,27 +438,6 @@ export function startupHold(
   { uptimeMs }: Times,
 ): string | undefined {
   return uptimeMs < deleteUptimeMinMs ? "the compactor has only just started" : undefined;
-}
-
-/** No sample from before the request can still reach the bucket, and no block there, marked or not, has samples that it names. */
-function finishedDeletions(
-  { metas, damaged, unmeasured }: Inventory,
-  { options, plan }: DeletionSettings,
-  times: Times,
-): SeriesDeletion[] {
-  if (times.uptimeMs < options.deletionUptimeMinMs || unmeasured.size > 0) return [];
-  return plan.deletions.filter(
-    (deletion) =>
-      afterGaps(deletion.requestedAtMs, times.gaps) + options.deletionSettlingMs <= times.nowMs &&
-      damaged.every(({ range }) => range !== undefined && !isTouchedBy(range, deletion)) &&
-      !metas.some((meta) => awaits(meta, deletion)),
-  );
-}
-
-function awaits(block: BlockMeta, deletion: SeriesDeletion): boolean {
-  return dayCopiesOf(block).some(
-    (one) => isTouchedBy(one, deletion) && !hasBeenThrough(one, deletion.id),
-  );
 }
 
 function expirationOf({ cause }: StoredMark): Expiration | undefined {

@@ -3,6 +3,7 @@
  * no ingestion limit. It is written outside of the tenant's folder and moved in, so a crash leaves all of it or nothing.
  */
 
+import { isDeepStrictEqual } from "node:util";
 import type { Clock } from "../../base/clock.ts";
 import { OpError } from "../../base/errors.ts";
 import type { FileSystem } from "../../base/file-system.ts";
@@ -16,12 +17,9 @@ import { type PastDeletion, readDeletionHistory } from "../../blocks/deletions/d
 import { SeriesCuts } from "../../blocks/deletions/series-cuts.ts";
 import type { LimitsSource } from "../../model/limits.ts";
 import type { Bucket } from "../../objstore/bucket.ts";
-import { APPLIED_DELETIONS_MAX } from "../../rpc/repair.ts";
 import type { EncodedSeriesSet } from "../../storage/encoded-series.ts";
 import { oldBeforeMs } from "../../storage/late-log.ts";
 import type { BlockMeta } from "../../tsdb/block/block-meta.ts";
-import type { SampleCodec } from "../../tsdb/block/sample-codec.ts";
-import { chunksOf } from "../../tsdb/block/series-chunks.ts";
 import { discardBlockOutput } from "../../tsdb/data-remover.ts";
 import type { LocalData } from "./local-data.ts";
 import type { RepairMetrics } from "./metrics.ts";
@@ -32,18 +30,14 @@ export interface Copy {
   readonly set: EncodedSeriesSet;
   /** Of the tenant on that peer. */
   readonly createdAtMs: number;
-  readonly origin: Origin;
-  /** Queries read these samples from the bucket, so leaving them out loses nothing. */
-  readonly isInBucket: boolean;
 }
 
-/** A peer's head or one of its blocks. Its pages share this object. */
-export interface Origin {
-  readonly peerId: string;
-  /** Ids of finished series deletions that the peer had dealt with before. */
-  readonly applied: readonly string[];
-  /** The time of the block; Infinity for the head. */
-  readonly writtenByMs: number;
+/** A tenant's series deletions, as they were before any of the samples to store were fetched. */
+export interface DeletionsBefore {
+  /** Peers may still have their samples, although this ingester has confirmed them. */
+  readonly final: readonly PastDeletion[];
+  /** Every peer has applied these, so what it has in their ranges was written again. */
+  readonly finishedIds: readonly string[];
 }
 
 export interface CopyStoreDependencies {
@@ -72,18 +66,27 @@ export class CopyStore {
     await discardBlockOutput(this.#deps.files, this.#staging);
   }
 
-  /**
-   * Leaves out what may be deleted, and rejects if the bucket cannot say what that is. Resolves to the peers of which it left out
-   * samples that may have to stay, each with the reason.
-   */
+  async readDeletions(tenant: string): Promise<DeletionsBefore> {
+    const { bucket, local } = this.#deps;
+    const history = await readDeletionHistory(bucket, tenant);
+    const pending = history.filter(({ inForceUntilMs }) => inForceUntilMs === Infinity);
+    // Release 0.4.0 drops `isFinal` when it changes the list.
+    const isApplied = (id: string): boolean =>
+      local.shipping?.deletions.hasApplied(tenant, id) === true;
+    return {
+      final: pending.filter(({ id, isFinal }) => isFinal || isApplied(id)),
+      finishedIds: history.slice(pending.length).map(({ id }) => id),
+    };
+  }
+
+  /** Leaves out what is deleted, and rejects if the bucket cannot say what that is. */
   async store(
     tenant: string,
     copies: readonly Copy[],
-    codec: SampleCodec,
+    deletions: DeletionsBefore,
     pause: () => Promise<void>,
-  ): Promise<Map<string, string>> {
-    const unsure = new Map<string, string>();
-    const { clock, random, bucket, deletedTenants, writeCopies } = this.#deps;
+  ): Promise<void> {
+    const { clock, random, deletedTenants, writeCopies } = this.#deps;
     await deletedTenants.refresh();
     if (!deletedTenants.isCurrent) {
       throw new OpError(
@@ -93,45 +96,35 @@ export class CopyStore {
     }
     const deletedAtMs = deletedTenants.deletedAtMs(tenant);
     const live = copies.filter(({ createdAtMs }) => createdAtMs > (deletedAtMs ?? -1));
-    if (live.length === 0) return unsure;
+    if (live.length === 0) return;
     // The peer drops these within seconds.
     if (await deletedTenants.isErasing(tenant)) {
       throw new OpError("unavailable", `a peer still has tenant ${tenant}, which is being deleted`);
     }
-    // Before the read: a deletion that finishes later applies only to blocks with an earlier time.
-    const ulid = newUlid(clock.nowMs(), random);
-    const history = await readDeletionHistory(bucket, tenant);
-    const reasonOf = ({ peerId }: Origin): string =>
-      `cannot tell whether samples of tenant ${tenant} on ${peerId} were written before or after a series deletion`;
+    const cuts = new SeriesCuts(deletions.final);
     const sets: EncodedSeriesSet[] = [];
-    let isClipped = false;
-    for (const [origin, ofOrigin] of Map.groupBy(live, (copy) => copy.origin)) {
-      const cuts = new SeriesCuts(unapplied(history.filter(isFinished), origin));
-      isClipped ||= !cuts.areNone;
-      for (const { set, isInBucket } of ofOrigin) {
-        if (!cuts.areNone) await pause();
-        const kept = cuts.areNone ? set : finish(withoutCuts(set, cuts));
-        if (kept !== set && !isInBucket && hasSamplesIn(set, cuts, codec))
-          unsure.set(origin.peerId, reasonOf(origin));
-        if (kept.seriesCount > 0) sets.push(kept);
-      }
+    for (const { set } of live) {
+      if (!cuts.areNone) await pause();
+      const kept = cuts.areNone ? set : finish(withoutCuts(set, cuts));
+      if (kept.seriesCount > 0) sets.push(kept);
     }
-    if (sets.length === 0) return unsure;
-    const job = { sets, isClipped, ulid, directory: this.#staging };
+    if (sets.length === 0) return await this.#mustBeAsBefore(tenant, deletions);
+    const ulid = newUlid(clock.nowMs(), random);
+    const job = { sets, isClipped: !cuts.areNone, ulid, directory: this.#staging };
     try {
       const meta = await writeCopies(job);
-      if (meta.stats.numSamples > 0) await this.#publish(tenant, meta, deletedAtMs, history);
+      if (meta.stats.numSamples > 0) await this.#publish(tenant, meta, deletedAtMs, deletions);
+      else await this.#mustBeAsBefore(tenant, deletions);
     } finally {
       await this.removeUnfinished();
     }
-    return unsure;
   }
 
   async #publish(
     name: string,
     meta: BlockMeta,
     deletedAtMs: number | undefined,
-    history: readonly PastDeletion[],
+    deletions: DeletionsBefore,
   ): Promise<void> {
     const { local, files, limits, deletedTenants, metrics, logger } = this.#deps;
     const { ulid, minTimeMs, maxTimeMs, stats } = meta;
@@ -144,12 +137,12 @@ export class CopyStore {
       throw new OpError("unavailable", `tenant ${name} was closed or deleted during its repair`);
     };
     const publish = async (): Promise<void> => {
-      await this.#mustStillBePending(name, history);
+      await this.#mustBeAsBefore(name, deletions);
       mustBeUnchanged();
       await files.rename(this.#staging, tenant.blocks.unfinishedDirectory(ulid));
       await tenant.blocks.publish(ulid);
     };
-    await (local.shipping?.addCopies(name, ulid, publish) ?? publish());
+    await (local.shipping?.deletions.exclusively(publish) ?? publish());
     // Cached results of this time were computed without these samples.
     const newestMs = Math.min(
       maxTimeMs,
@@ -165,48 +158,12 @@ export class CopyStore {
     );
   }
 
-  /** The ingester applies a finished deletion only once, and may have done so while the block was written. */
-  async #mustStillBePending(tenant: string, before: readonly PastDeletion[]): Promise<void> {
-    if (before.every(isFinished)) return;
-    const leftOut = new Set(before.filter(isFinished).map(({ id }) => id));
-    const now = await readDeletionHistory(this.#deps.bucket, tenant);
-    if (now.filter(isFinished).every(({ id }) => leftOut.has(id))) return;
+  /** If a request has become final, the copies may have its samples. If one has finished, those left out may be a backfill. */
+  async #mustBeAsBefore(tenant: string, before: DeletionsBefore): Promise<void> {
+    if (isDeepStrictEqual(await this.readDeletions(tenant), before)) return;
     throw new OpError(
       "unavailable",
-      `a series deletion of tenant ${tenant} finished during its repair`,
+      `a series deletion of tenant ${tenant} ended during its repair`,
     );
   }
-}
-
-/**
- * Samples count as written again only if the peer has dealt with the deletion and their block is newer than its end. A peer
- * that was frozen still has the deleted ones, and so has one that could not prove a block to be older. `finished`: newest first.
- */
-function unapplied(
-  finished: readonly PastDeletion[],
-  { applied, writtenByMs }: Origin,
-): PastDeletion[] {
-  const ids = new Set(applied);
-  const oldest =
-    ids.size < APPLIED_DELETIONS_MAX ? -1 : finished.findLastIndex(({ id }) => ids.has(id));
-  const isApplied = (id: string, at: number): boolean =>
-    ids.has(id) || (oldest >= 0 && at > oldest);
-  return finished
-    .filter((one, at) => !isApplied(one.id, at) || one.inForceUntilMs > writtenByMs)
-    .map((one) => ({ ...one, maxTimeMs: Math.min(one.maxTimeMs, one.inForceUntilMs) }))
-    .filter(({ minTimeMs, maxTimeMs }) => minTimeMs <= maxTimeMs);
-}
-
-/** Decodes, because a chunk may span a range that the peer has already emptied. */
-function hasSamplesIn(set: EncodedSeriesSet, cuts: SeriesCuts, codec: SampleCodec): boolean {
-  for (let series = 0; series < set.seriesCount; series++) {
-    for (const span of cuts.of(set, series)) {
-      if (codec.decode(chunksOf(set, series, span)).times.length > 0) return true;
-    }
-  }
-  return false;
-}
-
-function isFinished({ inForceUntilMs }: PastDeletion): boolean {
-  return inForceUntilMs !== Infinity;
 }

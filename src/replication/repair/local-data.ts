@@ -1,6 +1,7 @@
-/** What repair needs of the ingester in its process. */
+/** What repair and series deletions need of the ingester in its process. */
 
 import type { PackedLabels } from "../../model/extras.ts";
+import type { DeletionConfirmer } from "../../rpc/calls/deletions.ts";
 import type { ExemplarPage, ExemplarPageRequest } from "../../rpc/repair.ts";
 import type { LateLog } from "../../storage/late-log.ts";
 import type { Block } from "../../tsdb/block/block.ts";
@@ -43,18 +44,15 @@ export interface LocalData {
   };
   readonly lateLog: LateLog;
   readonly shipping:
-    | {
-        readonly missedDeletions: {
-          unreadTenants(): string[];
-          applied(tenant: string): string[];
-          applyFinished(tenant: string): Promise<void>;
+    | (DeletionConfirmer & {
+        readonly deletions: {
+          hasApplied(tenant: string, id: string): boolean;
+          exclusively(work: () => Promise<void>): Promise<void>;
         };
         distrustUploads(): void;
         ship(): Promise<void>;
         isShipped(tenant: string, ulid: string): boolean;
-        /** Runs `publish`, and applies to its block the series deletions that finish from then on. */
-        addCopies(tenant: string, ulid: string, publish: () => Promise<void>): Promise<void>;
-      }
+      })
     | undefined;
   readonly wal: () => {
     /** It was empty at the start, or ended in a torn record. */

@@ -2,8 +2,6 @@
 
 import type { Clock } from "../../base/clock.ts";
 import { CorruptionError, OpError } from "../../base/errors.ts";
-import { ulidTimeMs } from "../../base/ulid.ts";
-import { isUlid } from "../../blocks/layout.ts";
 import { compareText } from "../../ring/instance.ts";
 import {
   type ExemplarPageRequest,
@@ -14,7 +12,7 @@ import {
   type RepairTask,
 } from "../../rpc/repair.ts";
 import { frameSizeBytes } from "../../storage/series-set-frame.ts";
-import type { Copy, CopyStore, Origin } from "./copy-store.ts";
+import type { Copy, CopyStore, DeletionsBefore } from "./copy-store.ts";
 import type { ExemplarOwners } from "./exemplar-owners.ts";
 import type { ExemplarStore, LocalData } from "./local-data.ts";
 import type { RepairMetrics } from "./metrics.ts";
@@ -45,7 +43,7 @@ export interface RoundDependencies {
 export interface RoundResult {
   /** This ingester has what these peers had when the round began. */
   readonly caughtUp: readonly string[];
-  /** It may lack samples of these peers that it could not tell from deleted ones. */
+  /** It may lack samples of these peers, because a tenant was postponed. */
   readonly unsure: readonly string[];
   readonly failures: readonly unknown[];
 }
@@ -58,7 +56,6 @@ interface Source {
   readonly untilMs: number;
   readonly isResumed: boolean;
   readonly exemplarTenants: readonly string[];
-  readonly applied: ReadonlyMap<string, readonly string[]>;
 }
 
 /** One block range of one tenant. */
@@ -74,6 +71,8 @@ export class RepairRound {
   readonly #isRoutine: boolean;
   readonly #sources: Source[] = [];
   readonly #failures = new Map<string, unknown>();
+  /** Of the tenant of the current step. */
+  #deletions: DeletionsBefore | undefined;
   /** Unlike a peer that has failed, these are still copied from. */
   readonly #unsure = new Map<string, OpError>();
   #copies: Copy[] = [];
@@ -140,8 +139,7 @@ export class RepairRound {
       const untilMs = resumedMs ?? Math.min(plan.nowMs, clock.nowMs());
       const { sinceMs, exemplarTenants = [] } = plan;
       const isResumed = resumedMs !== undefined;
-      const applied = new Map(plan.appliedDeletions);
-      const source = { id, peer, sinceMs, untilMs, isResumed, exemplarTenants, applied };
+      const source = { id, peer, sinceMs, untilMs, isResumed, exemplarTenants };
       this.#sources.push(source);
       const newestMs = this.#isRoutine ? plan.nowMs - IN_FLIGHT_MS : Infinity;
       for (const task of plan.tasks.filter(({ minTimeMs }) => minTimeMs <= newestMs)) {
@@ -172,8 +170,8 @@ export class RepairRound {
   }
 
   async #step({ tenant, startMs, tasks }: Step): Promise<void> {
-    const { state, local, signal } = this.#deps;
-    await local.shipping?.missedDeletions.applyFinished(tenant);
+    const { state, signal } = this.#deps;
+    this.#deletions = undefined;
     const own = new OwnSamples(this.#deps.missing.codec, () => this.#pause());
     let hasCopied = false;
     for (const { source, task } of tasks) {
@@ -191,8 +189,8 @@ export class RepairRound {
 
   /** Resolves to whether anything was missing. */
   async #task(source: Source, task: RepairTask, own: OwnSamples): Promise<boolean> {
-    const { id, peer, sinceMs, applied } = source;
-    const { local, missing, metrics, clock, signal } = this.#deps;
+    const { id, peer, sinceMs } = source;
+    const { local, missing, metrics, store, signal } = this.#deps;
     const { tenant: name, minTimeMs, maxTimeMs } = task;
     const keyRanges = this.#deps.keyRanges(name);
     if (keyRanges.length === 0) {
@@ -203,9 +201,7 @@ export class RepairRound {
     let hasCopied = false;
     let seriesMax = FIRST_PAGE_SERIES;
     let cursor: RepairCursor | undefined;
-    const isExpired = maxTimeMs < clock.nowMs() - (this.#options.retentionPeriodMs || Infinity);
-    let origin: Origin = { peerId: id, applied: applied.get(name) ?? [], writtenByMs: Infinity };
-    do {
+    for (;;) {
       const request = { sinceMs, minTimeMs, maxTimeMs, keyRanges, seriesMax, cursor };
       const page = await this.#ask(id, () => peer.page(name, request, signal));
       if (page === undefined) break;
@@ -214,10 +210,14 @@ export class RepairRound {
       const tenant = local.tenants.getLive(name);
       const ours = tenant === undefined ? [] : await own.of(tenant, page.set, task);
       const set = missing.of(page.set, ours, task);
+      if (set !== undefined && this.#deletions === undefined) {
+        // Read only now, because most steps copy nothing. The page may be older than a deletion that has just finished.
+        this.#deletions = await store.readDeletions(name);
+        if (this.#deletions.finishedIds.length > 0) continue;
+      }
       if (set !== undefined) {
         hasCopied = true;
-        const isInBucket = isExpired && page.isShipped === true;
-        this.#copies.push({ set, createdAtMs: page.createdAtMs, origin, isInBucket });
+        this.#copies.push({ set, createdAtMs: page.createdAtMs });
         this.#copiedBytes += frameSizeBytes(set);
       }
       this.#series.done += page.scannedSeries;
@@ -225,11 +225,9 @@ export class RepairRound {
       if (this.#copiedBytes >= this.#options.blockBytes) await this.#store(name);
       const fitting = Math.ceil((seriesMax * PAGE_BYTES) / sizeBytes);
       seriesMax = Math.min(fitting, 2 * seriesMax, PAGE_SERIES_MAX);
-      if (page.next !== undefined && page.next.part !== cursor?.part && isUlid(page.next.part)) {
-        origin = { ...origin, writtenByMs: ulidTimeMs(page.next.part) };
-      }
+      if (page.next === undefined) break;
       cursor = page.next;
-    } while (cursor !== undefined);
+    }
     return hasCopied;
   }
 
@@ -253,12 +251,10 @@ export class RepairRound {
 
   async #store(tenant: string): Promise<void> {
     const copies = this.#copies;
-    if (copies.length === 0) return;
+    if (copies.length === 0 || this.#deletions === undefined) return;
     this.#copies = [];
     this.#copiedBytes = 0;
-    const { store, missing } = this.#deps;
-    const unsure = await store.store(tenant, copies, missing.codec, () => this.#pause());
-    for (const [id, reason] of unsure) this.#unsure.set(id, new OpError("unavailable", reason));
+    await this.#deps.store.store(tenant, copies, this.#deletions, () => this.#pause());
     this.#workingSinceMs = this.#deps.clock.monotonicMs();
   }
 

@@ -9,7 +9,6 @@ import { ulidTimeMs } from "../../base/ulid.ts";
 import { RingKeyHasher } from "../../kernel/host/series-id.ts";
 import type { LimitsSource } from "../../model/limits.ts";
 import {
-  APPLIED_DELETIONS_MAX,
   type ExemplarPage,
   type ExemplarPageRequest,
   type RepairPage,
@@ -72,14 +71,11 @@ export class RepairSource implements RepairPeer {
     local.mustRun();
     const nowMs = clock.nowMs();
     const tasks: RepairTask[] = [];
-    const appliedDeletions: [string, string[]][] = [];
     for (const [index, tenant] of local.tenants.allLive().entries()) {
       if (index % 256 === 255) await this.#pause(signal);
       for (const task of await this.#tasksOf(tenant, request, signal)) tasks.push(task);
-      const ids = local.shipping?.missedDeletions.applied(tenant.name) ?? [];
-      if (ids.length > 0) appliedDeletions.push([tenant.name, ids.slice(-APPLIED_DELETIONS_MAX)]);
     }
-    return { nowMs, tasks, appliedDeletions, exemplarTenants: this.#deps.exemplars?.tenantNames() };
+    return { nowMs, tasks, exemplarTenants: this.#deps.exemplars?.tenantNames() };
   }
 
   async exemplarPage(tenant: string, request: ExemplarPageRequest): Promise<ExemplarPage> {
@@ -180,7 +176,6 @@ export class RepairSource implements RepairPeer {
     const page = {
       ...(await (isHead ? this.#ofHead(tenant, request) : this.#ofBlock(tenant, request))),
       createdAtMs: tenant.createdAtMs,
-      isShipped: local.shipping?.isShipped(name, part),
     };
     if (page.next !== undefined) return page;
     const [ulid] = this.#blocksSince(tenant, request.sinceMs)

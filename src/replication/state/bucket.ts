@@ -46,10 +46,8 @@ export const BUCKET_FIELDS = {
   recordsUnreadSinceMs: number("writers_unread_since_ms"),
   /** Names the record that its cluster kept under release 0.3.0, until that has ended. */
   clusterEpochMs: number("cluster_epoch_ms"),
-  /** It cannot read the bucket, and so may hold samples whose deletion has ended. */
+  /** It cannot read the bucket, and so may hold samples of a tenant whose deletion has ended. */
   missesDeletions: codec<true>({ key: "misses_deletions", parse: () => true, format: String }),
-  /** The same for some tenants only: a filter of those whose series deletions it cannot read. */
-  unreadDeletions: text("unread_deletions"),
   /** The tenant deletions that it knows, for processes that cannot read the bucket. */
   deletedTenants: codec<{ readonly latestMs: number; readonly tenantFilter: string }>({
     key: "deleted_tenants",

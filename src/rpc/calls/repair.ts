@@ -24,7 +24,6 @@ const plan = z.object({
   nowMs: z.number(),
   tasks: z.array(z.object({ tenant: z.string(), ...times, seriesCount: count })),
   exemplarTenants: z.array(z.string()).optional(),
-  appliedDeletions: z.array(z.tuple([z.string(), z.array(z.string())])).optional(),
 });
 const pageRequest = z.object({
   sinceMs: z.number(),
@@ -36,7 +35,6 @@ const pageRequest = z.object({
 const pagePreamble = z.object({
   scannedSeries: count,
   createdAtMs: z.number(),
-  isShipped: z.boolean().optional(),
   next: cursor,
 });
 const exemplarRequest = z.object({ afterMs: z.number(), afterMetric: z.string().optional() });

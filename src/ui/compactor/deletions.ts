@@ -34,6 +34,8 @@ const ADVICE: Readonly<Record<string, string>> = {
     "Queries may lack the samples of these blocks. Delete what should stay deleted with delete_series, then remove the tombstones file or deletion mark that is named above. The next cleanup restores the blocks.",
   "no-compact":
     "Queries hide the samples meanwhile. Check the block with muninn tool bucket verify --deep, and remove its no-compact mark if it is intact.",
+  ingester:
+    "Queries hide the samples meanwhile. Start that ingester, upgrade it, or forget it on the ring page if it is gone for good.",
 };
 
 /** Undefined: nothing is paused. */

@@ -203,7 +203,7 @@ test("delete_series stores one request when its write landed but is reported as 
   assert.equal((await readDeletions(bucket, "t")).length, 1);
 });
 
-test("tenants that have deleted get a warning while an ingester is cut off from the bucket", async () => {
+test("only deleted tenants get a warning while an ingester is cut off from the bucket", async () => {
   const { deps, bucket, clock } = querier(true);
   await changeDeletions(bucket, "t", () => [DELETION]);
   await changeDeletions(bucket, "t", () => []);
@@ -224,7 +224,7 @@ test("tenants that have deleted get a warning while an ingester is cut off from 
   await clock.advance(60_000);
   assert.deepEqual(await warned(), [false, false, false]);
   await clock.advance(5_000);
-  assert.deepEqual(await warned(), [true, true, false]);
+  assert.deepEqual(await warned(), [false, true, false]);
   bucket.before = () => undefined;
   await clock.advance(5_000);
   assert.deepEqual(await warned(), [false, false, false]);

@@ -79,7 +79,9 @@ export async function restore(
   const emptied = found.kind === "tenant" ? found.inventory.emptied : [];
   if (seriesDeletion !== undefined) {
     if (!(await abandon(storage, tenant, seriesDeletion))) {
-      return refuse(`${tenant} has no pending series deletion ${harmless(seriesDeletion)}`);
+      return refuse(
+        `${tenant} has no pending series deletion ${harmless(seriesDeletion)}, or it is final and cannot be abandoned`,
+      );
     }
     out(`${seriesDeletion}: the series deletion is abandoned`);
     found = await look();
@@ -236,7 +238,7 @@ function lossText(
 async function abandon({ bucket }: Storage, tenant: string, id: string): Promise<boolean> {
   const seen: boolean[] = [];
   await changeDeletions(bucket, tenant, (all) => {
-    const isPending = all.some((deletion) => deletion.id === id);
+    const isPending = all.some((deletion) => deletion.id === id && !deletion.isFinal);
     seen.push(isPending);
     return isPending ? all.filter((deletion) => deletion.id !== id) : all;
   });

@@ -1,0 +1,259 @@
+/**
+ * Applies series deletions to this ingester's disk, as tombstones (docs/internals/decisions/0039-confirmed-deletions.md).
+ *
+ * A request stays pending, and queries hide its samples, until every ingester has confirmed it. Each disk applies it once and lists
+ * its ID in the manifest, so samples that are written into its range afterwards stay. A disk that was restored or was outside the
+ * ring may lack the ID of a finished request. Its next start applies that request to the samples that are older than its end.
+ */
+import type { Clock } from "../base/clock.ts";
+import { CorruptionError, OpError } from "../base/errors.ts";
+import type { FileSystem } from "../base/file-system.ts";
+import type { Logger } from "../base/logger.ts";
+import { mapConcurrently } from "../base/map-concurrently.ts";
+import { Serial } from "../base/serial.ts";
+import { ulidTimeMs } from "../base/ulid.ts";
+import { untilAborted } from "../base/until-aborted.ts";
+import type { BucketTrust } from "../blocks/bucket-trust.ts";
+import { type PastDeletion, readDeletionHistory } from "../blocks/deletions/deletions-store.ts";
+import type { Bucket } from "../objstore/bucket.ts";
+import { parseSeriesSelector } from "../promql/syntax/series-selector.ts";
+import type { Manifest } from "../tsdb/manifest.ts";
+import { parseSegmentName } from "../tsdb/wal/format.ts";
+import type { DiskState } from "./disk-state.ts";
+import type { DeletedRange } from "./local-blocks.ts";
+import { type AppliedDeletions, sectionsOf } from "./manifest-sections.ts";
+import type { Tenant, Tenants } from "./tenants.ts";
+
+/** IDs kept of a tenant: more than the bucket's list of finished deletions can hold. */
+const APPLIED_MAX = 50_000;
+const READS_MAX = 16;
+/** How long a start waits for one read of the bucket. */
+const START_WAIT_MS = 2_000;
+/** After such a downtime the time of the last write is saved, so that it survives a start that fails. */
+const LONG_DOWNTIME_MS = 3_600_000;
+
+interface Dependencies {
+  readonly files: FileSystem;
+  readonly disk: DiskState;
+  readonly bucket: Bucket;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly tenants: Pick<Tenants, "allLive" | "getLive">;
+  readonly trust?: Pick<BucketTrust, "mustBeTrusted">;
+}
+
+export class LocalDeletions {
+  readonly #walDirectory: string;
+  readonly #deps: Dependencies;
+  readonly #applied = new Map<string, AppliedDeletions>();
+  /** The tenants whose deletions this process has read. */
+  readonly #current = new WeakSet<Tenant>();
+  /** For the other tenants: the blocks that were here at the start, each with the time by which it was written. */
+  readonly #writtenByMs = new Map<string, number>();
+  readonly #changes = new Serial();
+  #lastWriteMs = 0;
+  #isResumed = false;
+  #cutHead: (tenant: string) => Promise<void> = async () => undefined;
+
+  constructor(walDirectory: string, deps: Dependencies) {
+    this.#walDirectory = walDirectory;
+    this.#deps = deps;
+  }
+
+  /** Call before the WAL is opened, which changes the times of its files. */
+  async noteLastWrite(): Promise<void> {
+    const { files, disk, clock } = this.#deps;
+    for (const name of await files.list(this.#walDirectory).catch(() => [])) {
+      // The lock file was written by this start.
+      if (parseSegmentName(name) === undefined) continue;
+      const { modifiedMs } = await files.stat(`${this.#walDirectory}/${name}`);
+      this.#lastWriteMs = Math.max(this.#lastWriteMs, modifiedMs);
+    }
+    const saved = disk.sections.lastWrite.value;
+    this.#isResumed = saved !== undefined;
+    this.#lastWriteMs = saved ?? (this.#lastWriteMs || Infinity);
+    if (clock.nowMs() - this.#lastWriteMs >= LONG_DOWNTIME_MS)
+      await disk.sections.lastWrite.set(this.#lastWriteMs);
+  }
+
+  /** Call after the replay and before the first push or query. `cutHead` moves a tenant's head into blocks. */
+  async start(cutHead: (tenant: string) => Promise<void>): Promise<void> {
+    const { disk, tenants, clock, logger } = this.#deps;
+    this.#cutHead = cutHead;
+    const { complete = false, tenants: stored = [] } = disk.sections.applied.value ?? {};
+    for (const entry of stored) this.#applied.set(entry.tenant, entry);
+    for (const tenant of tenants.allLive()) {
+      const { name } = tenant;
+      if (!complete) this.#applied.set(name, { ...this.#appliedTo(name), older_blocks: [] });
+      // An interrupted start may have cut the head, which gave old samples a new block.
+      this.#dateBlocks(tenant, this.#isResumed ? this.#lastWriteMs : Infinity);
+    }
+    const late = new AbortController();
+    const giveUp = (): void =>
+      late.abort(new OpError("object-storage-unavailable", "the bucket did not answer in time"));
+    await mapConcurrently(tenants.allLive(), READS_MAX, async ({ name }) => {
+      const timer = clock.after(START_WAIT_MS, giveUp);
+      try {
+        const due = await this.#readDue(name, late.signal).finally(() => timer.cancel());
+        await this.#apply(name, due, true);
+      } catch (err) {
+        if (isBucketDown(err)) late.abort(err);
+        else logger.warn({ err, user: name }, "cannot apply the series deletions yet");
+      }
+    });
+    if (!complete) await this.#save();
+    if (this.#writtenByMs.size === 0) disk.sections.unchecked.stage(undefined);
+    await disk.sections.lastWrite.set(undefined);
+  }
+
+  /** Applies the tenant's final requests. Resolves to the IDs, among `ids`, of those that this disk has applied. */
+  async confirm(name: string, ids: readonly string[], signal: AbortSignal): Promise<string[]> {
+    await this.#update(name, signal);
+    return ids.filter((id) => this.hasApplied(name, id));
+  }
+
+  /** Call before an upload. It repeats the read that the start could not do, and does the first one for a new tenant. */
+  async catchUp(name: string, signal: AbortSignal): Promise<void> {
+    const tenant = this.#deps.tenants.getLive(name);
+    if (tenant === undefined || this.#current.has(tenant)) return;
+    await this.#update(name, signal).catch((err: unknown) => {
+      // A corrupt list must not keep all other samples out of the bucket.
+      if (!(err instanceof CorruptionError)) throw err;
+      this.#deps.logger.error({ err, user: name }, "cannot apply series deletions to a block");
+    });
+  }
+
+  hasApplied(name: string, id: string): boolean {
+    return this.#appliedTo(name).finished.some(([applied]) => applied === id);
+  }
+
+  /** Runs `work` while no deletion is being applied. Repair publishes its blocks in this way. */
+  exclusively(work: () => Promise<void>): Promise<void> {
+    return this.#changes.run(work);
+  }
+
+  async #update(name: string, signal: AbortSignal): Promise<void> {
+    // The bucket is read outside the queue, so that a slow read for one tenant does not hold up the others.
+    const due = await this.#readDue(name, signal);
+    const isNew = ({ id }: PastDeletion): boolean => !this.hasApplied(name, id);
+    await this.#changes.run(async () => {
+      signal.throwIfAborted();
+      await this.#apply(name, due.filter(isNew), false);
+    });
+  }
+
+  /** The final and finished requests that this disk has not applied. */
+  async #readDue(name: string, signal: AbortSignal): Promise<PastDeletion[]> {
+    const { bucket, trust } = this.#deps;
+    signal.throwIfAborted();
+    const history = await untilAborted(readDeletionHistory(bucket, name, signal), signal);
+    const applied = new Set(this.#appliedTo(name).finished.map(([id]) => id));
+    const due = history.filter(
+      ({ id, isFinal, inForceUntilMs }) =>
+        (isFinal || inForceUntilMs < Infinity) && !applied.has(id),
+    );
+    if (due.length > 0 && trust !== undefined) await untilAborted(trust.mustBeTrusted(), signal);
+    return due;
+  }
+
+  async #apply(name: string, due: readonly PastDeletion[], isStarting: boolean): Promise<void> {
+    const tenant = this.#deps.tenants.getLive(name);
+    const { finished, older_blocks: olderBlocks } = this.#appliedTo(name);
+    if (tenant !== undefined) await this.#writeTombstones(tenant, due, isStarting);
+    if (due.length > 0 || olderBlocks !== undefined) {
+      const sequence = due.length > 0 ? this.#deps.disk.raise() : 0;
+      const added = due.map(({ id }): [string, number] => [id, sequence]).reverse();
+      const all = [...new Map([...finished, ...added])];
+      this.#applied.set(name, { tenant: name, finished: all.slice(-APPLIED_MAX) });
+      await this.#save();
+    }
+    if (tenant === undefined) return;
+    this.#current.add(tenant);
+    for (const { ulid } of tenant.blocks.metas) this.#writtenByMs.delete(ulid);
+  }
+
+  async #writeTombstones(
+    tenant: Tenant,
+    due: readonly PastDeletion[],
+    isStarting: boolean,
+  ): Promise<void> {
+    const { name, head, blocks } = tenant;
+    const { minTimeMs = Infinity, maxTimeMs = -Infinity } = head.stats;
+    const ofHead = due.filter(
+      (one) =>
+        one.inForceUntilMs >= this.#lastWriteMs &&
+        one.minTimeMs <= maxTimeMs &&
+        one.maxTimeMs >= minTimeMs,
+    );
+    // Once pushes are accepted, the head may have samples from after a finished request.
+    const isDated = isStarting && this.#appliedTo(name).older_blocks === undefined;
+    const unsure = ofHead.filter((one) => one.inForceUntilMs < Infinity && !isDated);
+    if (ofHead.length > unsure.length) await this.#cutHead(name);
+    if (isStarting) this.#dateBlocks(tenant, this.#lastWriteMs);
+    const { older_blocks: olderBlocks } = this.#appliedTo(name);
+    for (const block of blocks.metas) {
+      const writtenByMs = this.#writtenByMs.get(block.ulid);
+      const isProven = olderBlocks?.includes(block.ulid) !== false || this.#uncheckedMs(block.ulid);
+      const ranges: DeletedRange[] = [];
+      for (const one of due) {
+        if (one.minTimeMs >= block.maxTimeMs || one.maxTimeMs < block.minTimeMs) continue;
+        const isPending = one.inForceUntilMs === Infinity;
+        if (!isPending && one.inForceUntilMs <= (writtenByMs ?? this.#lastWriteMs)) continue;
+        if (isPending || (isProven && writtenByMs !== undefined))
+          for (const range of rangesOf(one)) ranges.push(range);
+        else unsure.push(one);
+      }
+      if (ranges.length > 0) await blocks.addTombstones(block.ulid, ranges);
+    }
+    if (unsure.length === 0) return;
+    this.#deps.logger.error(
+      { user: name, deletions: [...new Set(unsure.map(({ id }) => id))] },
+      "cannot tell whether samples were written before these series deletions finished, so they stay: repeat the delete_series requests if they should go",
+    );
+  }
+
+  #dateBlocks({ blocks }: Tenant, latestMs: number): void {
+    for (const { ulid } of blocks.metas) {
+      const byMs = Math.min(this.#uncheckedMs(ulid) ?? latestMs, ulidTimeMs(ulid));
+      if (!this.#writtenByMs.has(ulid)) this.#writtenByMs.set(ulid, byMs);
+    }
+  }
+
+  /** Releases up to 0.4.0 noted this time for a block that they cut while the bucket was down. */
+  #uncheckedMs(ulid: string): number | undefined {
+    return this.#deps.disk.sections.unchecked.value?.[ulid];
+  }
+
+  #appliedTo(tenant: string): AppliedDeletions {
+    return this.#applied.get(tenant) ?? { tenant, finished: [] };
+  }
+
+  async #save(): Promise<void> {
+    const { disk } = this.#deps;
+    disk.sections.applied.stage({ complete: true, tenants: [...this.#applied.values()] });
+    // With an outdated list, a start would apply a request again, to samples written after it.
+    await disk.save({ mustBeCurrent: true });
+  }
+}
+
+/** The IDs of the series deletions that this disk has applied, of all tenants. */
+export function appliedDeletions(manifest: Manifest): ReadonlySet<string> {
+  const tenants = sectionsOf(manifest).applied.value?.tenants ?? [];
+  return new Set(tenants.flatMap(({ finished }) => finished.map(([id]) => id)));
+}
+
+/** A request does not reach samples from after it finished. */
+function rangesOf({ id, selectors, minTimeMs, ...rest }: PastDeletion): DeletedRange[] {
+  const maxTimeMs = Math.min(rest.maxTimeMs, rest.inForceUntilMs);
+  if (minTimeMs > maxTimeMs) return [];
+  return selectors.map((text) => ({
+    id,
+    minTimeMs,
+    maxTimeMs,
+    matchers: parseSeriesSelector(text),
+  }));
+}
+
+function isBucketDown(error: unknown): boolean {
+  return error instanceof OpError && error.code === "object-storage-unavailable";
+}

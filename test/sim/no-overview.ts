@@ -1,0 +1,10 @@
+/** A simulated process has no pages and no gate that would ask. */
+import type { Overview } from "../../src/app/module.ts";
+
+export const NO_OVERVIEW: Overview = {
+  services: () => [],
+  readiness: () => ({ isReady: true, reasons: [] }),
+  notices: () => [],
+  tenants: () => [],
+  whyStarting: () => "",
+};
