@@ -120,7 +120,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
       "e2e/upgrade/",
     ],
     tests:
-      "rolling-upgrade lossless-exit cluster-cache exemplars-metadata foreign-deletions global-view histogram-storage listen-address",
+      "rolling-upgrade lossless-exit confirmed-deletions cluster-cache exemplars-metadata foreign-deletions global-view histogram-storage listen-address",
   },
   ingest: {
     paths: [
@@ -146,7 +146,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
       "src/tsdb/block/",
       "test/lifecycle/",
     ],
-    tests: `adopted-bucket compacted-folder data-safety foreign-chunks foreign-deletions histogram-blocks
+    tests: `adopted-bucket compacted-folder confirmed-deletions data-safety foreign-chunks foreign-deletions histogram-blocks
       s3-kill`,
   },
   queries: {

@@ -14,6 +14,7 @@ import { type Context, type Module, moduleOf } from "./module.ts";
 import { distributorOptions } from "./options.ts";
 import { wireOtlp } from "./otlp.ts";
 import type { Parts } from "./parts.ts";
+import { withPendingDeletions } from "./pending-deletions.ts";
 import { healthyMembers, sharedUse } from "./ring-shares.ts";
 
 const module = moduleOf<Parts>();
@@ -77,10 +78,12 @@ export const distributorModule = module(
     "haTracker",
     "ingester?",
     "extrasWriter",
+    "deletions?",
   ],
   (context, parts) => {
     const { config, explicit, machine, registry } = context;
-    const { http, gate, limits, rings, appender, haTracker } = parts;
+    const { http, gate, limits, rings, haTracker } = parts;
+    const { appender, close } = withPendingDeletions(context, parts);
     const configured = distributorOptions(config, rings.ingester.view.options.replicationFactor);
     const share = parts.ingester === undefined ? KNOWN_SERIES_SHARE : KNOWN_SERIES_SHARE / 4;
     const fitting = Math.floor((share * (machine.memoryBytes ?? Infinity)) / KNOWN_SERIES_BYTES);
@@ -121,6 +124,7 @@ export const distributorModule = module(
       stop: async () => {
         await otlp.stop();
         part.stop();
+        await close();
       },
     };
   },

@@ -1,5 +1,6 @@
 /** The ingester, and what only a process with one has. */
 
+import { readDeletions } from "../blocks/deletions/deletions-store.ts";
 import { instanceId, volumeFiles } from "../cluster/ring-names.ts";
 import { instanceAddress } from "../cluster/rings.ts";
 import { Ingester } from "../ingester/ingester.ts";
@@ -8,7 +9,7 @@ import { Lifecycler } from "../ingester/lifecycler.ts";
 import { ingesterMetrics, shippingMetrics } from "../ingester/metrics.ts";
 import { keptSinceMs } from "../model/retention.ts";
 import { confirmerOf } from "../replication/deletion-confirmations.ts";
-import { DELETION_CALLS } from "../rpc/calls/deletions.ts";
+import { DELETION_CALLS, DELETION_LIST_CALLS } from "../rpc/calls/deletions.ts";
 import { SENDERS_CALLS } from "../rpc/calls/status.ts";
 import { routesOf } from "../rpc/http/call.ts";
 import { headChunkMetrics } from "../tsdb/head-chunks/metrics.ts";
@@ -90,6 +91,12 @@ export const ingesterModules: readonly Module<Parts>[] = [
       rpc.serve(routesOf(DELETION_CALLS, confirmerOf(part.localData)));
       rpc.serve(
         routesOf(SENDERS_CALLS, { senders: async (tenant) => part.senderProgress(tenant) }),
+      );
+      rpc.serve(
+        routesOf(DELETION_LIST_CALLS, {
+          pendingDeletions: (tenant, signal) =>
+            readDeletions(bucket.bucketFor("ingester"), tenant, signal),
+        }),
       );
       const member = rings.ingesterMember(() => isBucketRead() && isFlushed(part));
       const own = { rings, member, ingester: part, limits, isSingleProcess };

@@ -4,21 +4,29 @@ import { CorruptionError, OpError } from "../base/errors.ts";
 import type { Bucket } from "../objstore/bucket.ts";
 import { objectSource } from "../objstore/object-source.ts";
 import { Block } from "../tsdb/block/block.ts";
+import type { BlockMeta } from "../tsdb/block/block-meta.ts";
 import { META_MAX_BYTES, parseBlockMeta } from "../tsdb/block/block-meta-json.ts";
+import { formatBlockMeta } from "../tsdb/block/format-block-meta.ts";
 import { foldersWithBlock, listBlockFiles } from "./block-listing.ts";
 import { readTombstones } from "./bucket-tombstones.ts";
 import { blockFile, CHUNKS_DIRECTORY, INDEX_FILE, isDataFile, META_FILE } from "./layout.ts";
+
+interface RemoteBlockOptions {
+  readonly hidesDeleted?: boolean;
+  /** For an upload that has no meta.json yet. */
+  readonly meta?: BlockMeta;
+}
 
 export async function openRemoteBlock(
   bucket: Bucket,
   tenant: string,
   ulid: string,
-  { hidesDeleted = false } = {},
+  { hidesDeleted = false, meta }: RemoteBlockOptions = {},
 ): Promise<Block> {
   const [folder = tenant] = await foldersWithBlock(bucket, tenant, ulid);
   const files = await listBlockFiles(bucket, folder, ulid);
   const metaKey = blockFile(folder, ulid, META_FILE);
-  const bytes = await bucket.get(metaKey, META_MAX_BYTES);
+  const bytes = meta ? formatBlockMeta(meta) : await bucket.get(metaKey, META_MAX_BYTES);
   if (bytes === undefined) {
     const data = { bucket: bucket.name, key: metaKey };
     throw new OpError("object-missing", `${bucket.name} has no complete block ${metaKey}`, data);

@@ -14,7 +14,8 @@ import { parseBlockMeta } from "../tsdb/block/block-meta-json.ts";
 import { formatBlockMeta } from "../tsdb/block/format-block-meta.ts";
 import { INGESTER, OUT_OF_ORDER_HINT } from "./block-source.ts";
 import { readListedMeta } from "./bucket-index-builder.ts";
-import { warnOfReturningSeries } from "./deletions/returning-series.ts";
+import { deletionEndText } from "./deletions/pending-writes.ts";
+import { deletionOfBackfill, warnOfReturningSeries } from "./deletions/returning-series.ts";
 import { readStamp, withStamp } from "./ingested.ts";
 import { CHUNKS_DIRECTORY, INDEX_FILE, isUlid, META_FILE } from "./layout.ts";
 import { withoutOwnLabels } from "./own-labels.ts";
@@ -66,6 +67,8 @@ export class Shipper {
   /** Only where compacted blocks are uploaded. */
   readonly #parts: ShippedParts | undefined;
   #shipped: ReadonlySet<string> | undefined;
+  /** ULIDs of the backfilled blocks whose wait has been logged. */
+  readonly #waiting = new Set<string>();
 
   constructor(options: ShipperOptions, deps: ShipperDependencies) {
     this.#options = options;
@@ -132,6 +135,7 @@ export class Shipper {
         if (meta === undefined || meta.compaction.level > this.#options.levelMax) continue;
         const isStored = isMadeOf(meta, new Set([...known, ...kept])) || this.#parts?.addUpTo(meta);
         if (!isStored && (await this.#hasSamples(meta))) {
+          if (await this.#mustWait(meta)) continue;
           await this.#upload(meta, signal);
           uploaded++;
         } else if (meta.compaction.parents?.length === 1) {
@@ -153,6 +157,38 @@ export class Shipper {
     if (this.#options.source !== INGESTER) await this.#tombstones.ship(kept, signal);
     if (invalid.length > 0) throw invalid[0];
     return { uploaded };
+  }
+
+  /**
+   * Whether the block is a backfill that a pending series deletion would delete. Prometheus' own blocks end after the uploaded ones,
+   * or are marked as out of order or compacted. They have the samples that the request means, and do not wait.
+   */
+  async #mustWait(meta: BlockMeta): Promise<boolean> {
+    const { tenant, directory, source } = this.#options;
+    const { ulid, compaction, maxTimeMs } = meta;
+    const isOwn = compaction.level > 1 || compaction.hints?.includes(OUT_OF_ORDER_HINT);
+    if (source === INGESTER || isOwn || maxTimeMs > (await this.shippedUntilMs())) return false;
+    const thanos = await this.#thanosSection(meta);
+    const upload = { tenant, directory: `${directory}/${ulid}`, meta: { ...meta, thanos } };
+    const deletion = await deletionOfBackfill(upload, this.#deps);
+    if (deletion === undefined) {
+      this.#waiting.delete(ulid);
+      return false;
+    }
+    if (!this.#waiting.has(ulid)) {
+      const fields = {
+        user: tenant,
+        block: ulid,
+        deletion: deletion.id,
+        ends: deletionEndText(deletion),
+      };
+      this.#deps.logger.warn(
+        fields,
+        "a backfilled block is uploaded only when a series deletion has ended",
+      );
+    }
+    this.#waiting.add(ulid);
+    return true;
   }
 
   /** Other programs may leave out `stats`. */

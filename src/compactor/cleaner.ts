@@ -139,8 +139,8 @@ export class Cleaner {
     signal: AbortSignal,
   ): Promise<{ readonly confirmed: readonly string[]; readonly doubts: readonly Doubt[] }> {
     const due = erased.filter(({ isFinal }) => !isFinal).map(({ id }) => id);
-    const pending =
-      due.length > 0 ? await finalizeDeletions(this.#deps.bucket, tenant, due) : wishes.deletions;
+    const { deletions: pending } =
+      due.length > 0 ? await finalizeDeletions(this.#deps.bucket, tenant, due) : wishes;
     const ids = pending.filter(({ isFinal }) => isFinal).map(({ id }) => id);
     const awaited = ids.length > 0 ? await this.#deps.awaitedIngesters(tenant, ids, signal) : [];
     const doubts = awaited.map(

@@ -1,3 +1,5 @@
+import { SETTLING_MS } from "../blocks/deletions/series-deletions.ts";
+
 const MINUTE_MS = 60_000;
 const HOUR_MS = 60 * MINUTE_MS;
 
@@ -53,6 +55,6 @@ export const COMPACTOR_DEFAULTS: Omit<CompactorOptions, "directory"> = {
   tenantCleanupDelayMs: 6 * HOUR_MS,
   enabledTenants: [],
   disabledTenants: [],
-  deletionSettlingMs: 24 * HOUR_MS,
+  deletionSettlingMs: SETTLING_MS,
   finalDeletionDelayMs: 25 * MINUTE_MS,
 };

@@ -179,6 +179,8 @@ export function rejectedText(rejected: RejectedSamples, tenant: string, series: 
         `${prefix}a sample is older than the newest one of its series, and out-of-order samples are not accepted${rejected.isFailover ? AFTER_FAILOVER : ""}${affected}`,
         rejected.reason,
       );
+    case "sample-in-deleted-range":
+      return withId(`user=${tenant}: ${rejected.cause}${affected}`, rejected.reason);
     case "sample-timestamp-too-old":
       return withId(
         `${prefix}a sample is too old to be stored${windowText(rejected.limit)}${affected}`,

@@ -97,6 +97,8 @@ export interface RejectedSamples {
   readonly limit?: number;
   /** Of "memory-full": the ingester's explanation, and whether a retry is in vain. */
   readonly memory?: { readonly text: string; readonly isFinal: boolean } | undefined;
+  /** Of "sample-in-deleted-range": which request, and when it ends. */
+  readonly cause?: string;
   /** Set by the distributor: they were sent with the failover flag. */
   readonly isFailover?: boolean;
 }
@@ -109,6 +111,8 @@ export type RejectReason =
   | "sample-duplicate-timestamp"
   | "max-series-per-user"
   | "max-series-per-metric"
+  /** Only from distributors. */
+  | "sample-in-deleted-range"
   | "ingester-max-series"
   | "memory-full";
 

@@ -29,14 +29,22 @@ class Port {
 
   async write(
     index: number,
-    { level = 1, samples = 2, labels = {}, source = "", history = {}, minTimeMs = 1 - index } = {},
+    {
+      level = 1,
+      samples = 2,
+      labels = {},
+      source = "",
+      history = {},
+      minTimeMs = 1 - index,
+      maxTimeMs = 10,
+    } = {},
   ): Promise<void> {
     const columns = columnsOf(Array.from({ length: samples }, (_, i) => [i + 1, i]));
     const series = samples === 0 ? [] : [{ labels: { __name__: "m" }, chunks: [{ columns }] }];
     await writeBlock(this.files, `${DIRECTORY}/${ulid(index)}`, seriesSource(series), {
       ulid: ulid(index),
       minTimeMs,
-      maxTimeMs: 10,
+      maxTimeMs,
       compaction: { level, sources: [ulid(index)], ...history },
       thanos: { labels, resolutionMs: 0, source },
     });
@@ -292,6 +300,22 @@ test("a sidecar keeps series that a finished deletion names, and says so", async
     );
     assert.equal(hasWarned, warns, selector);
   }
+});
+
+test("a sidecar holds back a backfill until the deletion of its range has ended, but not Prometheus' next block", async () => {
+  const port = new Port();
+  const shipper = port.shipper({ source: "sidecar" });
+  await port.write(1);
+  await shipper.ship();
+  const deletion = { id: ulid(9), selectors: ["m"], minTimeMs: 0, maxTimeMs: 5, requestedAtMs: -1 };
+  await changeDeletions(port.bucket, "t", () => [deletion]);
+  await port.write(2);
+  await port.write(3, { maxTimeMs: 20 });
+  for (const uploaded of [1, 0]) assert.deepEqual(await shipper.ship(), { uploaded });
+  assert.deepEqual([shipper.isShipped(ulid(2)), shipper.isShipped(ulid(3))], [false, true]);
+  assert.equal(port.logger.lines.filter(({ message }) => message.includes("backfilled")).length, 1);
+  await finishDeletions(port.bucket, "t", [deletion], 99);
+  assert.deepEqual(await shipper.ship(), { uploaded: 1 });
 });
 
 test("a failed upload does not make a sidecar forget the parents of a later block", async () => {

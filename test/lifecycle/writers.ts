@@ -2,6 +2,8 @@
 import assert from "node:assert/strict";
 import type { OpError } from "../../src/base/errors.ts";
 import { newUlid } from "../../src/base/ulid.ts";
+import { readDeletions } from "../../src/blocks/deletions/deletions-store.ts";
+import type { SeriesDeletion } from "../../src/blocks/deletions/series-deletions.ts";
 import type { Slot } from "./model.ts";
 import { BLOCK_PATHS, type BlockFiles, batchOf, blockOf } from "./samples.ts";
 import {
@@ -63,7 +65,9 @@ export class Writers {
   async addBlock(step: BlockStep): Promise<void> {
     if (await this.#world.store.has(TENANT_MARK)) return;
     const block = await this.#make(step);
-    if (step.via === "upload") return await this.#upload(block);
+    // The API refuses a block that a pending deletion may reach, so such a block is copied in.
+    if (step.via === "upload" && !(await this.#mayBeDeleted(block)))
+      return await this.#upload(block);
     if (step.via === "slow copy") {
       await this.#put(`${TENANT}/`, block, BLOCK_PATHS.slice(0, -1), 30 * DAY_MS);
       this.#unfinished.push(block);
@@ -114,6 +118,13 @@ export class Writers {
         await this.#put(`${EXCLUDED_TENANT}/`, await this.#make(old));
         return await this.#put(`${EXCLUDED_TENANT}/`, await this.#make(old));
     }
+  }
+
+  async #mayBeDeleted({ slots, endMs }: Block): Promise<boolean> {
+    const pending = await readDeletions(this.#world.store.bucket, TENANT).catch(() => undefined);
+    const reaches = ({ minTimeMs, maxTimeMs }: SeriesDeletion): boolean =>
+      minTimeMs < endMs && slots.some(({ hourMs }) => hourMs <= maxTimeMs);
+    return pending?.some(reaches) ?? true;
   }
 
   #added(block: Block): void {

@@ -411,7 +411,7 @@ test("what cannot be backfilled is refused with its reason, and stores nothing",
   rig.limits = {};
   const deletion = { id: "0".repeat(26), minTimeMs: 0, maxTimeMs: FROM_MS, requestedAtMs: 1 };
   await changeDeletions(rig.bucket, "t", () => [{ ...deletion, selectors: ['r{pod="b"}'] }]);
-  await rig.run(1, /series deletion 0+ of .* is still active/);
+  await rig.run(1, /series deletion 0+ is still active.* at the earliest/);
   rig.scopes = ["rules"];
   await rig.run(1, /status 403: the credential "ci" lacks the scope write/);
   assert.deepEqual(await rig.stored(), {});

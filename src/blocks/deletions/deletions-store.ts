@@ -77,17 +77,16 @@ export async function readDeletionHistory(
   ];
 }
 
-/** Makes these pending requests final. Returns all that are pending. */
+/** Makes these pending requests final. */
 export async function finalizeDeletions(
   bucket: Bucket,
   tenant: string,
   ids: readonly string[],
-): Promise<readonly SeriesDeletion[]> {
+): Promise<DeletionList> {
   const changes = ({ id, isFinal }: SeriesDeletion): boolean => !isFinal && ids.includes(id);
-  const { deletions } = await changeDeletions(bucket, tenant, (all) =>
+  return await changeDeletions(bucket, tenant, (all) =>
     all.some(changes) ? all.map((one) => (changes(one) ? { ...one, isFinal: true } : one)) : all,
   );
-  return deletions;
 }
 
 /** Moves deletions to the finished list, in which the time of the request is replaced by `nowMs`. */

@@ -1,17 +1,18 @@
 /**
  * Prometheus keeps the series that are deleted from the bucket, and can compact them into a block that has to be uploaded because it
  * also has new samples. Nothing tells them from a backfill, so they stay, and the operator is told.
+ * A block that is plainly a backfill waits while a deletion of its range is pending.
  */
 import { OpError } from "../../base/errors.ts";
 import type { FileSystem } from "../../base/file-system.ts";
 import type { Logger } from "../../base/logger.ts";
+import { ulidTimeMs } from "../../base/ulid.ts";
 import type { Bucket } from "../../objstore/bucket.ts";
-import { parseSeriesSelector } from "../../promql/syntax/series-selector.ts";
-import { matchersLeft } from "../../storage/external-labels.ts";
 import type { BlockMeta } from "../../tsdb/block/block-meta.ts";
 import { openLocalBlock } from "../../tsdb/block/local-block.ts";
-import { withoutOwnLabels } from "../own-labels.ts";
-import { readFinishedDeletions } from "./deletions-store.ts";
+import { readDeletions, readFinishedDeletions } from "./deletions-store.ts";
+import { deletionsReaching } from "./pending-writes.ts";
+import type { SeriesDeletion } from "./series-deletions.ts";
 
 interface Upload {
   readonly tenant: string;
@@ -30,39 +31,46 @@ interface Dependencies {
 export async function warnOfReturningSeries(upload: Upload, deps: Dependencies): Promise<void> {
   const fields = { user: upload.tenant, block: upload.meta.ulid };
   try {
-    const deletions = await matchingDeletions(upload, deps);
+    const finished = await readFinishedDeletions(deps.bucket, upload.tenant);
+    const reaching = await deletionsReaching(upload.meta, finished, () =>
+      openLocalBlock(deps.files, upload.directory),
+    );
+    const deletions = reaching.map(({ id }) => id);
     if (deletions.length === 0) return;
     deps.logger.warn(
       { ...fields, deletions },
       "an upload has series that finished deletions name, and they stay because they may be a backfill: repeat the delete_series requests if they should go",
     );
   } catch (err) {
-    // Prometheus drops its blocks in the end, so a lasting fault must not hold up uploads.
-    if (err instanceof OpError && err.code === "object-storage-unavailable") throw err;
+    if (isBucketDown(err)) throw err;
     deps.logger.error({ ...fields, err }, "cannot check an upload for deleted series");
   }
 }
 
-async function matchingDeletions(
+/**
+ * The pending deletion that would delete samples of a block which was made after it, such as a backfill by promtool. Rejects if the
+ * bucket is down.
+ */
+export async function deletionOfBackfill(
   { tenant, directory, meta }: Upload,
-  { bucket, files }: Dependencies,
-): Promise<string[]> {
-  const labels = withoutOwnLabels(meta.thanos?.labels ?? {});
-  const touching = (await readFinishedDeletions(bucket, tenant)).filter(
-    ({ minTimeMs, maxTimeMs }) => minTimeMs < meta.maxTimeMs && maxTimeMs >= meta.minTimeMs,
-  );
-  if (touching.length === 0) return [];
-  const ids = new Set<string>();
-  const local = await openLocalBlock(files, directory);
+  { bucket, files, logger }: Dependencies,
+): Promise<SeriesDeletion | undefined> {
   try {
-    for (const { id, selectors } of touching) {
-      for (const text of selectors) {
-        const matchers = matchersLeft(parseSeriesSelector(text), labels);
-        if (matchers !== undefined && (await local.block.refs(matchers)).length > 0) ids.add(id);
-      }
-    }
-  } finally {
-    await local.close();
+    const earlier = (await readDeletions(bucket, tenant)).filter(
+      ({ requestedAtMs }) => requestedAtMs < ulidTimeMs(meta.ulid),
+    );
+    return (await deletionsReaching(meta, earlier, () => openLocalBlock(files, directory))).at(-1);
+  } catch (err) {
+    if (isBucketDown(err)) throw err;
+    logger.error(
+      { user: tenant, block: meta.ulid, err },
+      "cannot check an upload for deleted series",
+    );
+    return undefined;
   }
-  return [...ids];
+}
+
+/** Prometheus drops its blocks in the end, so no other fault may hold up uploads. */
+function isBucketDown(error: unknown): boolean {
+  return error instanceof OpError && error.code === "object-storage-unavailable";
 }

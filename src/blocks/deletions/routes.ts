@@ -1,5 +1,5 @@
 /** The part of Prometheus' admin API that deletes series (docs/reference/http-api.md). */
-import type { FastifyInstance, FastifyRequest, onRequestHookHandler } from "fastify";
+import type { FastifyInstance, FastifyReply, FastifyRequest, onRequestHookHandler } from "fastify";
 import type { Clock } from "../../base/clock.ts";
 import { OpError } from "../../base/errors.ts";
 import type { Logger } from "../../base/logger.ts";
@@ -12,10 +12,15 @@ import type { Limits } from "../../model/limits.ts";
 import type { Bucket } from "../../objstore/bucket.ts";
 import { quoteGo } from "../../promql/syntax/go-text.ts";
 import { parseSelectors } from "../../promql/syntax/series-selector.ts";
-import { checkedNowMs, checkNotBehind } from "../bucket-time.ts";
-import { changeDeletions } from "./deletions-store.ts";
+import { checkedNowMs, checkNotBehind, STEP_BACK_MS } from "../bucket-time.ts";
+import {
+  changeDeletions,
+  finalizeDeletions,
+  readDeletionList,
+  readFinishedDeletions,
+} from "./deletions-store.ts";
 import type { KnownDeletions } from "./known-deletions.ts";
-import type { SeriesDeletion } from "./series-deletions.ts";
+import { misdated, misdatedText, type SeriesDeletion } from "./series-deletions.ts";
 
 /** Each is looked at by every query of the tenant that touches its time. */
 const PENDING_MAX = 1000;
@@ -42,7 +47,10 @@ export function registerDeletionRoutes(
   { prometheusPrefix, onRequest }: DeletionRoutesOptions,
   deps: DeletionRoutesDependencies,
 ): void {
-  const add = (path: string, handle: (request: FastifyRequest) => Promise<void>): void => {
+  const add = (
+    path: string,
+    handle: (request: FastifyRequest, reply: FastifyReply) => Promise<void>,
+  ): void => {
     app.route({
       method: ["POST", "PUT"],
       url: `${prometheusPrefix}/api/v1/admin/tsdb/${path}`,
@@ -55,46 +63,85 @@ export function registerDeletionRoutes(
             `admin APIs disabled for the tenant ${request.tenant}: set its limit admin_api_enabled, or -admin-api.enabled=true for all tenants`,
           );
         }
-        await handle(request);
-        return reply.code(204).send();
+        await handle(request, reply.code(204));
+        return reply.send();
       },
     });
   };
-  add("delete_series", (request) => deleteSeries(request, deps));
+  add("delete_series", (request, reply) => deleteSeries(request, reply, deps));
+  add("finish_deletion", (request, reply) => finishDeletion(request, reply, deps));
   // Compactors write blocks again without being asked.
   add("clean_tombstones", async () => undefined);
 }
 
 async function deleteSeries(
   request: FastifyRequest,
+  reply: FastifyReply,
   deps: DeletionRoutesDependencies,
 ): Promise<void> {
   const { bucket, deletions, random, logger } = deps;
   const { tenant } = request;
   const nowMs = await checkedNowMs(deps);
-  const wish = { id: newUlid(nowMs, random), requestedAtMs: nowMs, ...wishOf(request, nowMs) };
+  const deletion = {
+    id: newUlid(nowMs, random),
+    requestedAtMs: nowMs,
+    ...selectionOf(request, nowMs),
+  };
   // A request ends now at the latest, so with a clock that is behind it would leave the newest samples.
-  if (wish.maxTimeMs === nowMs)
+  if (deletion.maxTimeMs === nowMs)
     await checkNotBehind(bucket, tenant, nowMs, " or give an earlier end");
   // All of it is still to come.
-  if (wish.minTimeMs > wish.maxTimeMs) return;
+  if (deletion.minTimeMs > deletion.maxTimeMs) return;
   const all = await changeDeletions(bucket, tenant, (pending) => {
     // An earlier attempt wrote it, and its response was lost.
-    if (pending.some(({ id }) => id === wish.id)) return pending;
-    if (pending.length < PENDING_MAX) return [...pending, wish];
+    if (pending.some(({ id }) => id === deletion.id)) return pending;
+    if (pending.length < PENDING_MAX) return [...pending, deletion];
     const text = `${PENDING_MAX} deletions are already pending; wait for the compactor to apply them`;
     throw new OpError("too-many-requests", text);
   });
   deletions.learn(tenant, all);
+  // A header, because clients expect Prometheus' 204, which has no body.
+  reply.header("X-Muninn-Deletion-Id", deletion.id);
   logger.info(
-    { user: tenant, deletion: wish.id, selectors: wish.selectors, maxTimeMs: wish.maxTimeMs },
+    {
+      user: tenant,
+      deletion: deletion.id,
+      selectors: deletion.selectors,
+      maxTimeMs: deletion.maxTimeMs,
+    },
     "series marked for deletion",
   );
 }
 
-type Wish = Pick<SeriesDeletion, "selectors" | "minTimeMs" | "maxTimeMs">;
+/** Gives up the undo. Responds with 202 until the request has ended, so that a script can repeat it. */
+async function finishDeletion(
+  request: FastifyRequest,
+  reply: FastifyReply,
+  deps: DeletionRoutesDependencies,
+): Promise<void> {
+  const { bucket, deletions, logger } = deps;
+  const { tenant } = request;
+  const id = requestParameters(request).get("id") ?? "";
+  if (id === "")
+    throw badData("no id parameter provided: delete_series returns it in X-Muninn-Deletion-Id");
+  const list = await readDeletionList(bucket, tenant);
+  const pending = list.deletions.find((one) => one.id === id);
+  if (pending === undefined) {
+    if (!(await readFinishedDeletions(bucket, tenant)).some((one) => one.id === id))
+      throw badData(`invalid parameter "id": the tenant has no series deletion ${quoteGo(id)}`);
+    return deletions.learn(tenant, list);
+  }
+  reply.code(202);
+  if (pending.isFinal) return;
+  if (misdated([pending], (await checkedNowMs(deps)) + STEP_BACK_MS).length > 0)
+    throw badData(misdatedText(tenant, pending));
+  deletions.learn(tenant, await finalizeDeletions(bucket, tenant, [id]));
+  logger.info({ user: tenant, deletion: id }, "series deletion is final, and cannot be undone");
+}
 
-function wishOf(request: FastifyRequest, nowMs: number): Wish {
+type Selection = Pick<SeriesDeletion, "selectors" | "minTimeMs" | "maxTimeMs">;
+
+function selectionOf(request: FastifyRequest, nowMs: number): Selection {
   const parameters = requestParameters(request);
   const selectors = parameters.getAll("match[]");
   if (selectors.length === 0) throw badData("no match[] parameter provided");

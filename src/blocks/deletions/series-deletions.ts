@@ -29,6 +29,9 @@ export interface DeletionList {
   readonly lastRequestedAtMs: number;
 }
 
+/** A request stays pending for at least this long, to catch late samples, unless an operator makes it final. */
+export const SETTLING_MS: number = 24 * 3_600_000;
+
 const VERSION = 1;
 
 const time = z.number().int();

@@ -15,6 +15,8 @@ import type { Random } from "../../base/random.ts";
 import { Serial } from "../../base/serial.ts";
 import { type ListedBlock, listBlockFiles } from "../../blocks/block-listing.ts";
 import { readBucketIndex } from "../../blocks/bucket-index-json.ts";
+import { readDeletions } from "../../blocks/deletions/deletions-store.ts";
+import { deletionsReaching, pendingDeletionText } from "../../blocks/deletions/pending-writes.ts";
 import {
   blockFile,
   CHUNKS_DIRECTORY,
@@ -22,6 +24,7 @@ import {
   META_FILE,
   UPLOADING_META_FILE,
 } from "../../blocks/layout.ts";
+import { openRemoteBlock } from "../../blocks/remote-block.ts";
 import type { LimitsSource } from "../../model/limits.ts";
 import type { Bucket } from "../../objstore/bucket.ts";
 import { missing } from "../../objstore/errors.ts";
@@ -255,6 +258,7 @@ export class BlockUploads {
     } finally {
       this.#checksWaiting--;
     }
+    await this.#mustNotBeInDeletedRange(id, sent);
   }
 
   async #findCorruption(
@@ -289,6 +293,20 @@ export class BlockUploads {
   async #mustNotBeDeleting(tenant: string): Promise<void> {
     if ((await readTenantDeletion(this.#deps.bucket, tenant)) === undefined) return;
     throw invalidUpload("the tenant is being deleted, and the block would be deleted with it");
+  }
+
+  async #mustNotBeInDeletedRange({ tenant, ulid }: UploadId, meta: BlockMeta): Promise<void> {
+    const { bucket } = this.#deps;
+    const reaching = await deletionsReaching(
+      meta,
+      await readDeletions(bucket, tenant),
+      async () => ({
+        block: await openRemoteBlock(bucket, tenant, ulid, { meta }),
+      }),
+    );
+    // The newest one ends last.
+    const last = reaching.at(-1);
+    if (last !== undefined) throw invalidUpload(pendingDeletionText(last));
   }
 
   /** Resolves when the bucket says "validating". */
@@ -380,6 +398,7 @@ export class BlockUploads {
     const { tenant: user, ulid } = id;
     await this.#mustHaveFiles(id, meta);
     await this.#mustNotBeDeleting(user);
+    await this.#mustNotBeInDeletedRange(id, meta);
     await checkUnmarked(bucket, id);
     await bucket.put(blockFile(user, ulid, META_FILE), formatBlockMeta(meta));
     metrics.blocks.inc({ user });

@@ -1,7 +1,8 @@
-/** The call with which a compactor has an ingester apply series deletions. */
+/** The calls about series deletions that compactors and distributors make to ingesters. */
 import * as z from "zod";
+import type { SeriesDeletion } from "../../blocks/deletions/series-deletions.ts";
 import type { Calls } from "../http/call.ts";
-import { jsonRequest, jsonResponse } from "../http/codecs.ts";
+import { jsonRequest, jsonResponse, TENANT_ONLY } from "../http/codecs.ts";
 
 export interface DeletionConfirmer {
   /** Applies the final requests that the ingester finds in its own bucket. Resolves to those of `ids` that it has applied. */
@@ -24,5 +25,29 @@ export const DELETION_CALLS: Calls<DeletionConfirmer> = {
     timeoutMs: CONFIRM_TIMEOUT_MS,
     request: jsonRequest<readonly string[]>(ids),
     response: jsonResponse<readonly string[]>(ids),
+  },
+};
+
+/** For distributors without a bucket. */
+export interface DeletionLister {
+  pendingDeletions(tenant: string, signal?: AbortSignal): Promise<readonly SeriesDeletion[]>;
+}
+
+const deletion = z.object({
+  id: z.string(),
+  selectors: z.array(z.string()),
+  minTimeMs: z.number(),
+  maxTimeMs: z.number(),
+  requestedAtMs: z.number(),
+  isFinal: z.boolean().default(false),
+});
+
+export const DELETION_LIST_CALLS: Calls<DeletionLister> = {
+  pendingDeletions: {
+    path: "ingester/pending-deletions",
+    operation: "/muninn.Ingester/PendingDeletions",
+    timeoutMs: 5_000,
+    request: TENANT_ONLY,
+    response: jsonResponse<readonly SeriesDeletion[]>(z.array(deletion)),
   },
 };

@@ -13,6 +13,7 @@ import type { BucketIndex } from "../../blocks/bucket-index.ts";
 import type { BucketIndexes } from "../../blocks/bucket-indexes.ts";
 import type { DeletedTenants } from "../../blocks/deleted-tenants.ts";
 import { readDeletions } from "../../blocks/deletions/deletions-store.ts";
+import { pendingDeletionText } from "../../blocks/deletions/pending-writes.ts";
 import { SeriesCuts } from "../../blocks/deletions/series-cuts.ts";
 import { blockFile, META_FILE } from "../../blocks/layout.ts";
 import { uploadBlock } from "../../blocks/upload-block.ts";
@@ -22,7 +23,6 @@ import { formatBlockMeta } from "../../tsdb/block/format-block-meta.ts";
 import { discardBlockOutput } from "../../tsdb/data-remover.ts";
 import { Claim } from "../memory.ts";
 import { type GroupPlan, planGroup } from "../plan.ts";
-import { quoted } from "../rules/subject.ts";
 import type { StoredGroup } from "../store/source.ts";
 import { accepted, checkCursor, firstCursor, passesOf, refusal } from "./backfill-plan.ts";
 import { evaluateRange, type RangeDependencies } from "./evaluate-range.ts";
@@ -208,9 +208,7 @@ export class Backfiller {
         await pause(this.#deps.clock);
         for (let series = 0; series < set.seriesCount; series++) {
           if (cuts.of(set, series).length === 0) continue;
-          throw refusal(
-            `the series deletion ${deletion.id} of ${quoted(deletion.selectors.join(", "))} is still active and would delete the results; wait until the compactor logs "series permanently deleted"`,
-          );
+          throw refusal(pendingDeletionText(deletion));
         }
       }
     }

@@ -42,6 +42,7 @@ const ADVICE: ReadonlyMap<string, Advice> = new Map(
     "too-far-in-past": { limits: ["past_grace_period"] },
     "sample-out-of-order": LATE,
     "sample-timestamp-too-old": LATE,
+    "sample-in-deleted-range": { text: "Send them again when the series deletion has ended." },
     "sample-duplicate-timestamp": {
       text: "No setting allows this: two senders or targets write the same series. Give them different labels.",
     },

@@ -3,6 +3,7 @@ import { PassThrough, Readable } from "node:stream";
 import { test } from "node:test";
 import { Registry } from "prom-client";
 import { SeededRandom } from "../../../src/base/random.ts";
+import { changeDeletions } from "../../../src/blocks/deletions/deletions-store.ts";
 import type { Workshop } from "../../../src/compactor/jobs/workshop.ts";
 import { BlockUploads } from "../../../src/compactor/upload/block-uploads.ts";
 import { uploadMetrics } from "../../../src/compactor/upload/metrics.ts";
@@ -130,6 +131,35 @@ function compactor(setting: Setting = {}) {
 }
 
 const COMPLETE = '200 {"result":"complete"}';
+
+for (const isValidated of [true, false])
+  test(`a block that a pending deletion would empty is refused (validated: ${isValidated})`, async () => {
+    const limits = { compactorBlockUploadValidationEnabled: isValidated };
+    const { call, send, outcome, stored, bucket } = compactor({ limits });
+    const pend = (selector: string) =>
+      changeDeletions(bucket, "t", () => [
+        {
+          id: OTHER,
+          selectors: [selector],
+          minTimeMs: 0,
+          maxTimeMs: FROM_MS,
+          requestedAtMs: START_MS,
+        },
+      ]);
+    const refusal =
+      /series deletion \w+ is still active.* 2026-01-02T00:00:00.000Z at the earliest/;
+    await pend('{pod="a"}');
+    await send();
+    assert.match(`${await call("finish")} ${await outcome()}`, refusal);
+    assert.ok(!(await stored()).includes("meta.json"));
+    await pend('{pod="z"}');
+    await send();
+    await call("finish");
+    assert.equal(await outcome(), COMPLETE);
+    // Clients take "already exists" for success.
+    await pend('{pod="a"}');
+    assert.match(await call("start", metaJson()), refusal);
+  });
 
 test("a block is stored with its own history and the counts that were found", async () => {
   const { call, send, outcome, stored, bucket, files } = compactor();

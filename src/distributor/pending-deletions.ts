@@ -1,0 +1,152 @@
+/** Refuses late samples that a pending series deletion would delete, so that a backfill is not acknowledged and then lost. */
+import { LRUCache } from "lru-cache";
+import type { Clock } from "../base/clock.ts";
+import { within } from "../base/deadline.ts";
+import { pendingDeletionText } from "../blocks/deletions/pending-writes.ts";
+import { SeriesSelector } from "../blocks/deletions/series-cuts.ts";
+import type { SeriesDeletion } from "../blocks/deletions/series-deletions.ts";
+import type { Limits } from "../model/limits.ts";
+import type { RejectedSamples } from "../rpc/ingester.ts";
+import { decodeCanonicalLabels } from "../wire/remote-write.ts";
+import type { Appender } from "../write/appender.ts";
+import { renumbered, selectRows, type WriteBatch } from "../write/batch.ts";
+import { histogramsOf, startAgesOf } from "../write/rows.ts";
+
+/** A younger sample in a request's range was on its way when the request was made, and is meant by it. */
+const LATE_MS = 60_000;
+/** How long late pushes wait for a read of the list. After that the last known one applies. */
+const WAIT_MS = 500;
+const TENANTS_MAX = 10_000;
+
+export interface PendingDeletionsDependencies {
+  readonly appender: Appender;
+  readonly clock: Clock;
+  readonly read: (tenant: string) => Promise<readonly SeriesDeletion[]>;
+  /** How long the result of `read` is used. */
+  readonly keptForMs: (limits: Limits) => number;
+}
+
+interface Known {
+  deletions: readonly SeriesDeletion[];
+  /** By the monotonic clock; Infinity during a read. */
+  untilMs: number;
+  waiting?: Promise<unknown>;
+}
+
+export class PendingDeletionsAppender implements Appender {
+  readonly #deps: PendingDeletionsDependencies;
+  readonly #known = new LRUCache<string, Known>({ max: TENANTS_MAX });
+
+  constructor(deps: PendingDeletionsDependencies) {
+    this.#deps = deps;
+  }
+
+  append(batch: WriteBatch, limits: Limits): Promise<readonly RejectedSamples[]> {
+    const { appender, clock } = this.#deps;
+    const lateMs = BigInt(Math.floor(clock.nowMs()) - LATE_MS);
+    const times = batch.timestampsMs;
+    for (let at = 0; at < times.length; at++) {
+      if ((times[at] as bigint) < lateMs) return this.#appendLate(batch, limits);
+    }
+    return appender.append(batch, limits);
+  }
+
+  async #appendLate(batch: WriteBatch, limits: Limits): Promise<readonly RejectedSamples[]> {
+    const { appender } = this.#deps;
+    const deletions = await this.#deletionsOf(batch.tenant, limits);
+    const { rejected, isRefused } = refusedSamples(batch, deletions);
+    if (isRefused === undefined) return await appender.append(batch, limits);
+    const rest = withoutSamples(batch, isRefused);
+    const { sampleOffsets } = rest;
+    const rows = allRows(rest).filter((row) => sampleOffsets[row] !== sampleOffsets[row + 1]);
+    const others = rows.length === 0 ? [] : await appender.append(selectRows(rest, rows), limits);
+    return [...rejected, ...renumbered(others, rows)];
+  }
+
+  async #deletionsOf(tenant: string, limits: Limits): Promise<readonly SeriesDeletion[]> {
+    const { clock, read, keptForMs } = this.#deps;
+    const known = this.#known.get(tenant) ?? { deletions: [], untilMs: -Infinity };
+    if (clock.monotonicMs() >= known.untilMs) {
+      this.#known.set(tenant, known);
+      known.untilMs = Infinity;
+      // A push never fails for this. The reader of the bucket logs the cause.
+      const reading = read(tenant)
+        .catch(() => known.deletions)
+        .then((deletions) => {
+          known.deletions = deletions;
+          known.untilMs = clock.monotonicMs() + keptForMs(limits);
+        });
+      known.waiting = within(clock, WAIT_MS, reading);
+    }
+    await known.waiting;
+    return known.deletions;
+  }
+}
+
+/** `isRefused` has a 1 for each refused sample, and is absent if there is none. */
+function refusedSamples(
+  batch: WriteBatch,
+  deletions: readonly SeriesDeletion[],
+): { readonly rejected: readonly RejectedSamples[]; readonly isRefused?: Uint8Array } {
+  const { sampleOffsets, timestampsMs, histograms } = batch;
+  const rejected: RejectedSamples[] = [];
+  let isRefused: Uint8Array | undefined;
+  for (const deletion of deletions) {
+    const isInRange = (time: bigint): boolean =>
+      deletion.minTimeMs <= time && time <= deletion.maxTimeMs;
+    if (!timestampsMs.some(isInRange)) continue;
+    const rows = allRows(batch).filter((row) =>
+      timestampsMs.subarray(sampleOffsets[row], sampleOffsets[row + 1]).some(isInRange),
+    );
+    const { bytes, offsets } = batch.labelsOf(rows);
+    const selectors = deletion.selectors.map((text) => new SeriesSelector(text));
+    const samples: number[] = [];
+    let seriesIndex = -1;
+    rows.forEach((row, at) => {
+      const labels = decodeCanonicalLabels(bytes.subarray(offsets[at], offsets[at + 1]));
+      if (!selectors.some((one) => one.selectsLabels(labels))) return;
+      isRefused ??= new Uint8Array(timestampsMs.length);
+      for (let one = sampleOffsets[row] ?? 0; one < (sampleOffsets[row + 1] ?? 0); one++) {
+        if (isRefused[one] === 1 || !isInRange(timestampsMs[one] as bigint)) continue;
+        isRefused[one] = 1;
+        if (samples.push(one) === 1) seriesIndex = row;
+      }
+    });
+    const [first] = samples;
+    if (first === undefined) continue;
+    rejected.push({
+      reason: "sample-in-deleted-range",
+      count: samples.length,
+      histograms: samples.filter((one) => histograms?.offsets[one] !== histograms?.offsets[one + 1])
+        .length,
+      seriesIndex,
+      timestampMs: Number(timestampsMs[first]),
+      cause: pendingDeletionText(deletion),
+    });
+  }
+  return isRefused === undefined ? { rejected } : { rejected, isRefused };
+}
+
+/** Keeps all rows, so some may be empty. */
+function withoutSamples(batch: WriteBatch, isRefused: Uint8Array): WriteBatch {
+  const isKept = (_: unknown, sample: number): boolean => isRefused[sample] === 0;
+  const kept = Uint32Array.from(isRefused.keys()).filter(isKept);
+  const keptBefore = new Uint32Array(isRefused.length + 1);
+  isRefused.forEach((refused, at) => {
+    keptBefore[at + 1] = (keptBefore[at] ?? 0) + 1 - refused;
+  });
+  // As bits, so that a stale marker keeps its NaN payload.
+  const { buffer, byteOffset, length } = batch.values;
+  return {
+    ...batch,
+    sampleOffsets: batch.sampleOffsets.map((offset) => keptBefore[offset] ?? 0),
+    timestampsMs: batch.timestampsMs.filter(isKept),
+    values: new Float64Array(new BigInt64Array(buffer, byteOffset, length).filter(isKept).buffer),
+    histograms: batch.histograms && histogramsOf(batch.histograms, kept),
+    startAgesMs: batch.startAgesMs && startAgesOf(batch.startAgesMs, kept),
+  };
+}
+
+function allRows({ tokens }: WriteBatch): Uint32Array {
+  return tokens.map((_, row) => row);
+}
