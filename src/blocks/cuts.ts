@@ -1,14 +1,22 @@
 /**
- * What deletions, series retention and tombstones have taken from a block and from its ancestors (docs/internals/formats/replacements.md).
- * A cut is "ID ULID": an edit, and the block that it took samples from. The ULID matters because that block can be restored,
- * and a retention rule can be withdrawn and set again under the same ID.
+ * Tells whether a downsampled block ("copy") may still have samples that were since removed from a finer block. Such a copy has to be
+ * made again, or a long query would show deleted samples (docs/internals/formats/replacements.md).
+ *
+ * Samples are removed by an *edit*: a series deletion, series retention, or a version of a block's tombstones file. A *cut* is the
+ * text "ID ULID": an edit, and the block that it removed samples from. The ULID matters because that block can be restored, and a
+ * retention rule can be withdrawn and set again under the same ID.
+ *
+ * Invariant: a block records the cuts of all its ancestors. So a cut that a block has and its copy lacks came after the copy was made.
+ *
+ * Example: C is the copy of raw block A. Deletion D rewrites A into B, which records "D A". C lacks that cut, so `editsSince(C, B)` is
+ * [D]. The new copy of B inherits "D A", and nothing is left.
  */
 import type { BlockMeta } from "../tsdb/block/block-meta.ts";
 import { copyOf, EDIT_HINT } from "./copy-of.ts";
 
 export type History = Pick<BlockMeta, "ulid" | "compaction" | "origin">;
 
-/** Of edits, and again of tombstones. */
+/** The most cuts that a block records of tombstones, and the most of other edits. */
 const CUTS_MAX = 1000;
 
 /** Tombstones count as an edit, so downsampled copies made without them are made again. `id` is empty for none. */
@@ -71,6 +79,7 @@ export function keepsTombstonedOfAncestors(copy: History, block: History): boole
   return keepsTombstoned(copy, { ...block, compaction: { ...block.compaction, hints } });
 }
 
+/** IDs of the edits, tombstones included, that the block has been through and the copy has not. */
 function idsSince(copy: History, block: History): string[] {
   const cuts = cutsOf(block);
   if (cuts.length === 0) return [];
@@ -98,7 +107,11 @@ function idOf(cut: string): string {
   return cut.split(" ")[0] ?? "";
 }
 
-/** Of the tombstones of one block. Both times are the bucket's, for the same object. */
+/**
+ * Whether `cut` is a newer version of the same tombstones file than `other`. An ID has the file's modification time in the bucket, so
+ * both times come from one clock. Example: a copy with "tombstones-2000-… A" was made after the file changed at time 2000, so it also
+ * lacks the samples of "tombstones-1000-… A". For "tombstones-1000-… B" that says nothing, because B has another file.
+ */
 function isLaterVersion(cut: string, other: string): boolean {
   const modifiedMs = (one: string): number => Number(one.split("-")[1]);
   const isSameFile = isTombstones(cut) && cut.split(" ")[1] === other.split(" ")[1];

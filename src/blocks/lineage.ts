@@ -1,10 +1,19 @@
 /**
- * Blocks of different resolutions that cover the same time usually hold the same samples, so a query reads only one of them. A
- * backfill does not. Only their sources and ancestors tell the two cases apart, and those are too long for the bucket index: the
- * index records the outcome of the comparison instead.
+ * Decides whether a downsampled block ("copy", `coarse`) and a finer block (`fine`) that overlap in time hold the same samples. Usually
+ * they do, and a query reads only one of them. A backfill overlaps a copy too, but has other samples, so both must be read.
  *
- * A copy is hidden only by its raw block, by a block made from that, or by their copies. Sources decide only where a block has no
- * record. In doubt both are read.
+ * Only `compaction.sources` and the recorded ancestors tell these cases apart. Those lists are too long for the bucket index, so the
+ * index stores the outcome for each pair:
+ *
+ *     covers      the copy has all that the finer block has, so either may be read
+ *     lacks       the finer block has changed since the copy was made, so it is read in place of the copy
+ *     unrelated   each may have samples that the other has not, so both are read
+ *
+ * Invariant: a copy is hidden only by its own raw block, by a block made from that, or by their copies. Sources decide only for a block
+ * that does not record what it was made from. In doubt both are read.
+ *
+ * Example: raw block A has the sources {a}, and C is its copy: C covers A. A backfill B with the sources {b} is uploaded for the same
+ * day: C and B are unrelated. The compactor merges A and B into M with {a, b}: C lacks M, and is made again.
  */
 import { mapConcurrently } from "../base/map-concurrently.ts";
 import type { BlockMeta } from "../tsdb/block/block-meta.ts";
@@ -106,7 +115,7 @@ export async function withLineage(
   });
 }
 
-/** A block that names none is its own source. */
+/** A block that names no sources is its own source. */
 export function sourcesOf({
   ulid,
   compaction,
@@ -162,6 +171,9 @@ async function relationOf(
 /**
  * The sources of all blocks that overlap a pair's copy and have the resolution of its finer block. One that ends inside the finer
  * block does not count: it expires first, and its samples would then stay hidden in the copy.
+ *
+ * Example: Thanos merged the copies of X = [0 h, 8 h) and Y = [0 h, 24 h) into one. For the pair with X, Y counts, so the copy can be
+ * hidden. For the pair with Y, X does not, because 0 h < 8 h < 24 h: once X has expired, only the copy has its samples.
  */
 function finerSources(
   pairs: readonly Pair[],
@@ -291,7 +303,7 @@ export function rawBlocksApart(
   return apart;
 }
 
-/** Of the same group and different resolutions. `withPeers`: also copies of one resolution, both ways round. */
+/** Pairs of overlapping blocks with the same labels and shard, and different resolutions. `withPeers`: also copies of one resolution, both ways round. */
 function overlappingPairs(blocks: readonly IndexedBlock[], withPeers = false): Pair[] {
   const isPair = (fine: IndexedBlock, { resolutionMs }: IndexedBlock): boolean =>
     fine.resolutionMs < resolutionMs ||

@@ -7,7 +7,7 @@ import { writeBucketIndex } from "../blocks/bucket-index-json.ts";
 import type { DeletedTenants } from "../blocks/deleted-tenants.ts";
 import { finalizeDeletions } from "../blocks/deletions/deletions-store.ts";
 import { storeUploadEnds } from "../blocks/upload-ends-store.ts";
-import type { DeleteAction, Doubt } from "./deletion/actions.ts";
+import type { DeleteAction, PauseReason } from "./deletion/actions.ts";
 import { Executor } from "./deletion/executor.ts";
 import type { MarkAges } from "./deletion/mark-ages.ts";
 import type { DeletionPlan } from "./deletion/planner.ts";
@@ -135,16 +135,16 @@ export class Cleaner {
   /** Makes the erased requests final, and asks the ingesters to apply all final ones. */
   async #confirmRequests(
     tenant: string,
-    { erased, wishes }: DeletionPlan,
+    { erased, policy }: DeletionPlan,
     signal: AbortSignal,
-  ): Promise<{ readonly confirmed: readonly string[]; readonly doubts: readonly Doubt[] }> {
+  ): Promise<{ readonly confirmed: readonly string[]; readonly doubts: readonly PauseReason[] }> {
     const due = erased.filter(({ isFinal }) => !isFinal).map(({ id }) => id);
     const { deletions: pending } =
-      due.length > 0 ? await finalizeDeletions(this.#deps.bucket, tenant, due) : wishes;
+      due.length > 0 ? await finalizeDeletions(this.#deps.bucket, tenant, due) : policy;
     const ids = pending.filter(({ isFinal }) => isFinal).map(({ id }) => id);
     const awaited = ids.length > 0 ? await this.#deps.awaitedIngesters(tenant, ids, signal) : [];
     const doubts = awaited.map(
-      (who): Doubt => ({
+      (who): PauseReason => ({
         reason: "ingester",
         message: `series deletion ${ids[0]} waits for ${who}`,
       }),

@@ -307,7 +307,7 @@ export class Compactor {
     try {
       const review = await this.#idle.compaction.visit(tenant, signal, () => this.#review(tenant));
       if (review?.kind !== "tenant") return { hasFailed: false, hasMore: false };
-      const { compaction, wishes, doubts } = review.plan;
+      const { compaction, policy, doubts } = review.plan;
       const corrupt = doubts.find(({ reason }) => reason === "series-deletions");
       if (corrupt !== undefined) throw new Error(corrupt.message);
       const jobs = compaction.jobs.filter(
@@ -319,7 +319,7 @@ export class Compactor {
         const work = {
           tenant,
           job,
-          wishes,
+          policy,
           plannedAtMs: review.times.nowMs,
           listed: review.inventory.listed,
         };

@@ -152,8 +152,8 @@ export class IdleTenants {
 
 /** Reports whether the tenant has work now, or something that time alone turns into work, such as an unfinished upload. */
 function hasWork({ plan, inventory, times }: TenantReview, firstLevelWaitMs: number): boolean {
-  const { unmarks, marks, repairs, deletes, partial, doubts, wishes, compaction } = plan;
-  const lists = [unmarks, marks, repairs, deletes, partial, doubts, wishes.deletions];
+  const { unmarks, marks, repairs, deletes, partial, doubts, policy, compaction } = plan;
+  const lists = [unmarks, marks, repairs, deletes, partial, doubts, policy.deletions];
   return (
     [...lists, compaction.jobs].some(({ length }) => length > 0) ||
     plan.pending.some(({ heldBy }) => heldBy !== undefined) ||

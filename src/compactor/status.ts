@@ -1,6 +1,6 @@
 /** What a compactor says of itself, for pages and for people. */
 import type { DamagedBlock } from "../blocks/bucket-index.ts";
-import type { Doubt, PendingDeletion } from "./deletion/actions.ts";
+import type { PauseReason, PendingDeletion } from "./deletion/actions.ts";
 import type { DeletionReport } from "./deletion/reports.ts";
 import type { Job } from "./plan/job.ts";
 
@@ -68,7 +68,7 @@ export interface TenantJobs {
   readonly damaged: readonly DamagedBlock[];
   readonly notToCompact: readonly string[];
   readonly pending: readonly PendingDeletion[];
-  readonly doubts: readonly Doubt[];
+  readonly doubts: readonly PauseReason[];
 }
 
 export function viewOf({ kind, key, minTimeMs, maxTimeMs, blocks }: Job): JobView {

@@ -2,8 +2,8 @@
 import { LRUCache } from "lru-cache";
 import type { Clock } from "../base/clock.ts";
 import { within } from "../base/deadline.ts";
+import { SeriesSelector } from "../blocks/deletions/deleted-intervals.ts";
 import { pendingDeletionText } from "../blocks/deletions/pending-writes.ts";
-import { SeriesSelector } from "../blocks/deletions/series-cuts.ts";
 import type { SeriesDeletion } from "../blocks/deletions/series-deletions.ts";
 import type { Limits } from "../model/limits.ts";
 import type { RejectedSamples } from "../rpc/ingester.ts";

@@ -279,7 +279,7 @@ export class Querier implements QueryService, VectorService {
       addSourceRead(stats, read);
     };
     // Only parts of a frontend's query are cached.
-    const reportView = request.whole && ((view: string): void => void stats.views.add(view));
+    const reportDigest = request.whole && ((view: string): void => void stats.views.add(view));
     // If one select fails, closing the deadline cancels the others.
     const { signal } = deadline;
     const selectors = request.given === undefined ? plan.selectors : [];
@@ -302,7 +302,7 @@ export class Querier implements QueryService, VectorService {
         observe,
         prefersRaw,
         onCopy,
-        reportView,
+        reportDigest,
       });
       return hidden && isHidden ? await share.run(hideSamples(set, hidden.fromMs, isHidden)) : set;
     };
@@ -393,8 +393,8 @@ export class Querier implements QueryService, VectorService {
       const warn = (text: string): void => void warnings.push(text);
       const partial = partialMode(query.partialResponse, limits);
       const views = new Set<string>();
-      const reportView = (view: string): void => void views.add(view);
-      const request = { matcherSets, ...window, signal, partial, warn, reportView };
+      const reportDigest = (view: string): void => void views.add(view);
+      const request = { matcherSets, ...window, signal, partial, warn, reportDigest };
       const result = await untilPlaced(() => {
         warnings.length = 0;
         return turns.withShare(tenant, deadline, (share) =>

@@ -18,7 +18,7 @@ export interface QueryStats {
   readonly blocks: Set<string>;
   /** Resolutions of those blocks; 0: raw. */
   readonly resolutionsMs: Set<number>;
-  /** The state that the result was computed from (blocks/views.ts). */
+  /** Digests of the state that the result was computed from (blocks/state-digests.ts). */
   readonly views: Set<string>;
   /** Object storage traffic, excluding cache hits. */
   bucketRequests: number;

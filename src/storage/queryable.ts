@@ -44,7 +44,7 @@ export interface SelectRequest {
   readonly prefersRaw?: boolean | undefined;
   /** Called before a lossless copy is read. */
   readonly onCopy?: (() => void) | undefined;
-  readonly reportView?: ReportView | undefined;
+  readonly reportDigest?: ReportDigest | undefined;
   /** A cache may pass its own set to this, and answer without copying it. Its buffers must not be changed, moved or freed. */
   readonly onLent?: ((set: EncodedSeriesSet) => void) | undefined;
   /** Nobody waits for the answer any more: work on it may end, and the promise reject. */
@@ -116,14 +116,14 @@ export interface MatchRequest {
   readonly partial?: PartialAnswers | undefined;
   /** Called with what the answer may lack, for people, before the promise resolves. */
   readonly warn?: ((text: string) => void) | undefined;
-  readonly reportView?: ReportView | undefined;
+  readonly reportDigest?: ReportDigest | undefined;
 }
 
-/** Called with each view (blocks/views.ts) that the answer depends on, before the promise resolves. */
-export type ReportView = (view: string) => void;
+/** Called with each state digest (blocks/state-digests.ts) that the answer depends on, before the promise resolves. */
+export type ReportDigest = (digest: string) => void;
 
 /** Of an answer that follows from no known state. No process has this view, so the answer is not cached. */
-export const UNKNOWN_VIEW = "";
+export const UNKNOWN_STATE = "";
 
 /** Answers are sorted and have no repeats. */
 export interface LabelsRequest extends MatchRequest {

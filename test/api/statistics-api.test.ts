@@ -5,7 +5,7 @@ import { request } from "node:http";
 import { after, before, test } from "node:test";
 import { setImmediate } from "node:timers/promises";
 import { OpError } from "../../src/base/errors.ts";
-import { SeriesCuts } from "../../src/blocks/deletions/series-cuts.ts";
+import { DeletedIntervals } from "../../src/blocks/deletions/deleted-intervals.ts";
 import { RingStatistics } from "../../src/querier/sources/ingesters/ring-statistics.ts";
 import { IngesterFixture } from "../ingester/ingester-fixture.ts";
 import { type QueryFixture, queryFixture } from "../querier/query-fixture.ts";
@@ -348,7 +348,7 @@ test("statistics warn if they may include a deleted tenant's series", async () =
     () => ingester,
     {
       of: async (tenant) => ({
-        cuts: new SeriesCuts([]),
+        cuts: new DeletedIntervals([]),
         version: "",
         warning: `${tenant} may be deleted`,
       }),

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import test from "node:test";
 import { buildBucketIndex } from "../../src/blocks/bucket-index-builder.ts";
 import { decodeBucketIndex, encodeBucketIndex } from "../../src/blocks/bucket-index-json.ts";
-import { blocksDigest } from "../../src/blocks/views.ts";
+import { blocksDigest } from "../../src/blocks/state-digests.ts";
 import { formatTombstones } from "../../src/tsdb/block/tombstones.ts";
 import { text } from "../blocks/bucket-fixture.ts";
 import { MemoryLogger } from "../testkit/loggers.ts";

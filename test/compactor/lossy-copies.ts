@@ -49,7 +49,7 @@ async function addCopies(tenant: TestTenant, fromMs: number, resolutionMs: numbe
     random: new SeededRandom(resolutionMs + metas.length),
     workshop: { ...workshopOn(files), run: (task) => runTask(files, lossy(task as Task)) },
   });
-  const wishes = planOptionsOf(tenant.limits, OPTIONS, []);
+  const policy = planOptionsOf(tenant.limits, OPTIONS, []);
   const live = metas.filter(({ ulid }) => !markedForDeletion.has(ulid));
   const copied = live.flatMap(
     (one) => (resolutionOf(one) === resolutionMs && one.origin?.ancestors[0]) || [],
@@ -57,7 +57,7 @@ async function addCopies(tenant: TestTenant, fromMs: number, resolutionMs: numbe
   for (const block of live) {
     if (resolutionOf(block) !== fromMs || copied.includes(block.ulid) || isMerged(block)) continue;
     const job = jobOf({ kind: "downsample", blocks: [block], resolutionMs }, "");
-    const work = { tenant: TENANT, job, wishes, plannedAtMs: clock.nowMs() };
+    const work = { tenant: TENANT, job, policy, plannedAtMs: clock.nowMs() };
     assert.equal((await runner.run(work, new AbortController().signal)).kind, "done");
   }
 }

@@ -1,7 +1,7 @@
 import { must } from "../../src/base/assert.ts";
 import { finish } from "../../src/base/work.ts";
 import { cutsThroughWindows, withoutCuts } from "../../src/blocks/deletions/cut-series.ts";
-import type { SeriesCuts } from "../../src/blocks/deletions/series-cuts.ts";
+import type { DeletedIntervals } from "../../src/blocks/deletions/deleted-intervals.ts";
 import type { TimeSpan } from "../../src/blocks/deletions/time-spans.ts";
 import { QueryKernel } from "../../src/kernel/host/query-kernel.ts";
 import {
@@ -189,7 +189,9 @@ export class DownsampledStore {
       if (this.#labels(i)["__name__"] !== name)
         chunkMinTimesMs.fill(Infinity, set.chunkOffsets[i], set.chunkOffsets[i + 1]);
     }
-    const cuts = { of: () => (deleted === undefined ? [] : [deleted]) } as unknown as SeriesCuts;
+    const cuts = {
+      of: () => (deleted === undefined ? [] : [deleted]),
+    } as unknown as DeletedIntervals;
     const isFinest = hints.resolutionMaxMs === 0;
     const found = { ...set, chunkMinTimesMs };
     // As the querier does: a window that is cut would lose all its samples.

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { Registry } from "prom-client";
 import { buildBucketIndex } from "../../src/blocks/bucket-index-builder.ts";
 import { decodeBucketIndex, encodeBucketIndex } from "../../src/blocks/bucket-index-json.ts";
-import { blocksDigest } from "../../src/blocks/views.ts";
+import { blocksDigest } from "../../src/blocks/state-digests.ts";
 import { downloadBlock } from "../../src/compactor/jobs/download-block.ts";
 import { allSamples, onlyGateway } from "../../src/querier/sources/all-samples.ts";
 import { parseBlockMeta } from "../../src/tsdb/block/block-meta-json.ts";

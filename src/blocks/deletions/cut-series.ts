@@ -7,7 +7,7 @@ import {
 import { readWindowChunk } from "../../storage/window-chunk.ts";
 import { removedWindows } from "../../tsdb/downsample/window-extents.ts";
 import { withCutChunks } from "./cut-chunks.ts";
-import type { SeriesCuts } from "./series-cuts.ts";
+import type { DeletedIntervals } from "./deleted-intervals.ts";
 import { spansLeft, type TimeSpan } from "./time-spans.ts";
 
 const STEP_SERIES = 256;
@@ -19,7 +19,7 @@ const STEP_SERIES = 256;
  */
 export function* withoutCuts(
   set: EncodedSeriesSet,
-  cuts: SeriesCuts,
+  cuts: DeletedIntervals,
   isFinest = false,
 ): Work<EncodedSeriesSet> {
   const cutsOf = new Map<number, readonly TimeSpan[]>();
@@ -38,7 +38,7 @@ export function* withoutCuts(
 }
 
 /** Whether a part of any downsampled chunk is deleted and another part stays. */
-export function* cutsThroughWindows(set: EncodedSeriesSet, cuts: SeriesCuts): Work<boolean> {
+export function* cutsThroughWindows(set: EncodedSeriesSet, cuts: DeletedIntervals): Work<boolean> {
   for (let series = 0; series < set.seriesCount; series++) {
     if ((series + 1) % STEP_SERIES === 0) yield;
     const spans = cuts.of(set, series);
@@ -56,7 +56,7 @@ export function* cutsThroughWindows(set: EncodedSeriesSet, cuts: SeriesCuts): Wo
 }
 
 /** Whether a series that some deletion selects has a downsampled chunk, at whatever time. */
-export function* hasSelectedWindows(set: EncodedSeriesSet, cuts: SeriesCuts): Work<boolean> {
+export function* hasSelectedWindows(set: EncodedSeriesSet, cuts: DeletedIntervals): Work<boolean> {
   const { chunkEncodings, chunkOffsets } = set;
   for (let series = 0; series < set.seriesCount; series++) {
     if ((series + 1) % STEP_SERIES === 0) yield;

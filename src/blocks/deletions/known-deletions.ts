@@ -9,8 +9,8 @@ import type { Limits } from "../../model/limits.ts";
 import type { Bucket } from "../../objstore/bucket.ts";
 import { readBucketTimeMs, STEP_BACK_MS } from "../bucket-time.ts";
 import type { DeletedTenants } from "../deleted-tenants.ts";
+import { DeletedIntervals } from "./deleted-intervals.ts";
 import { readDeletionList } from "./deletions-store.ts";
-import { SeriesCuts } from "./series-cuts.ts";
 import {
   type DeletionList,
   MISDATED_MS,
@@ -50,7 +50,7 @@ export interface KnownDeletionsDependencies {
 }
 
 export interface KnownState {
-  readonly cuts: SeriesCuts;
+  readonly cuts: DeletedIntervals;
   /** Changes when a deletion is requested, finished or abandoned. Empty if there never was one. */
   readonly version: string;
   /** For the query, if `cuts` may be wrong. */
@@ -59,7 +59,7 @@ export interface KnownState {
 
 interface Entry {
   pending: readonly SeriesDeletion[];
-  cuts: SeriesCuts;
+  cuts: DeletedIntervals;
   version: string;
   /** The wall clock less the monotonic one, at the last use. */
   clockOffsetMs: number;
@@ -207,7 +207,7 @@ export class KnownDeletions {
       }
       entry = {
         pending: [],
-        cuts: new SeriesCuts([]),
+        cuts: new DeletedIntervals([]),
         version: "",
         clockOffsetMs: this.#deps.clock.nowMs() - this.#deps.clock.monotonicMs(),
         knownAtMs: Number.NEGATIVE_INFINITY,
@@ -267,7 +267,7 @@ export class KnownDeletions {
 
 function update(entry: Entry, { deletions, lastRequestedAtMs }: DeletionList, atMs: number): void {
   entry.pending = deletions;
-  entry.cuts = new SeriesCuts(deletions);
+  entry.cuts = new DeletedIntervals(deletions);
   entry.version = [lastRequestedAtMs, ...deletions.map(({ id }) => id)].filter(Boolean).join();
   entry.failure = undefined;
   entry.knownAtMs = atMs;

@@ -17,7 +17,7 @@ import type {
 } from "../../storage/queryable.ts";
 import { SymbolTexts } from "../../storage/symbol-texts.ts";
 import { seriesWhere } from "./cut-series.ts";
-import type { SeriesCuts } from "./series-cuts.ts";
+import type { DeletedIntervals } from "./deleted-intervals.ts";
 import { spansLeft, type TimeSpan } from "./time-spans.ts";
 
 type Selector = readonly Matcher[];
@@ -32,12 +32,12 @@ const OPPOSITE: Record<MatchType, MatchType> = { "=": "!=", "!=": "=", "=~": "!~
 export class SurvivingSeries {
   readonly #source: Queryable;
   readonly #tenant: string;
-  readonly #cuts: SeriesCuts;
+  readonly #cuts: DeletedIntervals;
   readonly #inexactSinceMs: number;
   readonly #selectors: readonly Selector[];
 
   /** From `inexactSinceMs` on, the source may list a series for a time after its last sample. */
-  constructor(source: Queryable, tenant: string, cuts: SeriesCuts, inexactSinceMs: number) {
+  constructor(source: Queryable, tenant: string, cuts: DeletedIntervals, inexactSinceMs: number) {
     this.#source = source;
     this.#tenant = tenant;
     this.#cuts = cuts;

@@ -6,13 +6,13 @@ import {
   type Queryable,
   type SelectRequest,
   type SeriesRequest,
-  UNKNOWN_VIEW,
+  UNKNOWN_STATE,
 } from "../../storage/queryable.ts";
 import { RESOLUTIONS_MS } from "../../tsdb/block/block-meta.ts";
-import { deletionsView } from "../views.ts";
+import { deletionsStateDigest } from "../state-digests.ts";
 import { cutsThroughWindows, hasSelectedWindows, withoutCuts } from "./cut-series.ts";
+import type { DeletedIntervals } from "./deleted-intervals.ts";
 import type { KnownDeletions } from "./known-deletions.ts";
-import type { SeriesCuts } from "./series-cuts.ts";
 import { SurvivingSeries } from "./surviving-series.ts";
 import { withNeighbourWindows } from "./time-spans.ts";
 
@@ -35,7 +35,7 @@ export class WithoutDeleted implements Queryable {
 
   async select(tenant: string, request: SelectRequest): Promise<EncodedSeriesSet> {
     const { cuts, version, warning } = await this.#deletions.of(tenant);
-    request.reportView?.(deletionsView(tenant, version));
+    request.reportDigest?.(deletionsStateDigest(tenant, version));
     const set = await this.#select(tenant, request, cuts);
     return warning === undefined ? set : { ...set, warnings: [...(set.warnings ?? []), warning] };
   }
@@ -43,23 +43,23 @@ export class WithoutDeleted implements Queryable {
   async #select(
     tenant: string,
     request: SelectRequest,
-    all: SeriesCuts,
+    all: DeletedIntervals,
   ): Promise<EncodedSeriesSet> {
     if (all.areNone) return await this.#source.select(tenant, request);
     // Downsampled data is also read around the request.
     const cuts = all.within(withNeighbourWindows(request, RESOLUTIONS_MS.hour));
-    const { labelsWanted, hints, reportView, share } = request;
+    const { labelsWanted, hints, reportDigest, share } = request;
     const wanted = {
       ...request,
       // What deletions select by has to be there too.
-      ...(labelsWanted && { labelsWanted: (reportView ? all : cuts).labelsWith(labelsWanted) }),
+      ...(labelsWanted && { labelsWanted: (reportDigest ? all : cuts).labelsWith(labelsWanted) }),
       // The newest sample may be a deleted one.
       ...(hints && !all.within(request).areNone && { hints: { ...hints, newestOnly: undefined } }),
     };
     const set = await this.#source.select(tenant, wanted);
     // One cut chunk can change how all of a series is read, so the result depends on whether the query's range includes it.
-    if (reportView && (await perform(hasSelectedWindows(set, all), share)))
-      reportView(UNKNOWN_VIEW);
+    if (reportDigest && (await perform(hasSelectedWindows(set, all), share)))
+      reportDigest(UNKNOWN_STATE);
     if (cuts.areNone) return set;
     // A window that is cut loses all its samples, so the finest data is read instead.
     if (hints?.resolutionMaxMs && (await perform(cutsThroughWindows(set, cuts), share))) {
@@ -88,14 +88,14 @@ export class WithoutDeleted implements Queryable {
     return await this.#surviving(tenant, cuts).series(warningOnce(request));
   }
 
-  #surviving(tenant: string, cuts: SeriesCuts): SurvivingSeries {
+  #surviving(tenant: string, cuts: DeletedIntervals): SurvivingSeries {
     return new SurvivingSeries(this.#source, tenant, cuts, this.#inexactSinceMs(tenant));
   }
 
   /** Warns if the deletions cannot be read. */
-  async #cutsFor(tenant: string, request: MatchRequest): Promise<SeriesCuts> {
+  async #cutsFor(tenant: string, request: MatchRequest): Promise<DeletedIntervals> {
     const { cuts, version, warning } = await this.#deletions.of(tenant);
-    request.reportView?.(deletionsView(tenant, version));
+    request.reportDigest?.(deletionsStateDigest(tenant, version));
     if (warning !== undefined) request.warn?.(warning);
     return cuts;
   }

@@ -84,7 +84,7 @@ export type Action =
   | { readonly kind: "redate-deletions"; readonly deletions: readonly SeriesDeletion[] }
   | { readonly kind: "finish-deletions"; readonly deletions: readonly SeriesDeletion[] };
 
-export const DOUBTS = [
+export const PAUSE_KINDS = [
   "clock",
   "settings",
   "series-deletions",
@@ -98,8 +98,8 @@ export const DOUBTS = [
 ] as const;
 
 /** Why something is kept that might otherwise be destroyed. */
-export interface Doubt {
-  readonly reason: (typeof DOUBTS)[number];
+export interface PauseReason {
+  readonly reason: (typeof PAUSE_KINDS)[number];
   readonly message: string;
 }
 

@@ -7,7 +7,7 @@ import { META_FILE } from "../../blocks/layout.ts";
 import type { BlockMeta } from "../../tsdb/block/block-meta.ts";
 import type { Inventory } from "../inventory.ts";
 import { DayCopies, isMerged } from "../plan/day-copies.ts";
-import { type Wishes, withdrawnEdit } from "../plan/edits.ts";
+import { type DeletionPolicy, withdrawnEdit } from "../plan/edits.ts";
 import { covers } from "../plan/redundant.ts";
 import { expiredBlocks } from "../plan/retention.ts";
 import { streamKey } from "../plan/stream.ts";
@@ -19,7 +19,7 @@ export type Finding =
   /** The block is neither deleted nor restored. `edited`: the blocks whose tombstones or marks a restore would undo. */
   | { readonly verdict: "unknown"; readonly why: string; readonly edited?: readonly string[] };
 
-export interface ReviewOptions extends Wishes {
+export interface ReviewOptions extends DeletionPolicy {
   /** 0: unfinished uploads are kept. */
   readonly partialDelayMs: number;
   /** Why retention cannot be evaluated. */

@@ -12,7 +12,7 @@ import { DELETION_MARK_FILE, META_FILE } from "../../blocks/layout.ts";
 import type { BlockMeta } from "../../tsdb/block/block-meta.ts";
 import type { Inventory, StoredMark } from "../inventory.ts";
 import type { CompactorOptions } from "../options.ts";
-import { editsOf, lossesOf, NO_EDITS, type Wishes } from "../plan/edits.ts";
+import { type DeletionPolicy, editsOf, lossesOf, NO_EDITS } from "../plan/edits.ts";
 import { expiryTimesMs } from "../plan/expiry.ts";
 import type { Job } from "../plan/job.ts";
 import type { ExpiredBlock } from "../plan/retention.ts";
@@ -20,8 +20,8 @@ import { resolutionOf } from "../plan/stream.ts";
 import { type PlanOptions, planTenant, type TenantPlan } from "../plan/tenant-plan.ts";
 import type {
   DeleteAction,
-  Doubt,
   MarkAction,
+  PauseReason,
   PendingDeletion,
   RepairAction,
   UnmarkAction,
@@ -60,10 +60,10 @@ export interface DeletionPlan {
   readonly partial: readonly PartialBlock[];
   readonly emptied: readonly EmptiedBlock[];
   readonly pending: readonly PendingDeletion[];
-  readonly doubts: readonly Doubt[];
+  readonly doubts: readonly PauseReason[];
   readonly compaction: TenantPlan;
   /** What jobs may leave out. */
-  readonly wishes: Wishes;
+  readonly policy: DeletionPolicy;
 }
 
 export function planDeletions(
@@ -76,7 +76,7 @@ export function planDeletions(
   // The tenant may have turned it off, and then no period would expire the copies.
   const isDownsampled = settings.plan.retention.isDownsampled && limitsDoubt === undefined;
   const retention = { ...settings.plan.retention, isDownsampled };
-  const wishes = { ...settings.plan, retention, isExpiryPaused: !mayExpire };
+  const policy = { ...settings.plan, retention, isExpiryPaused: !mayExpire };
   const blocks = inventory.metas.filter(({ ulid }) => !inventory.markedForDeletion.has(ulid));
   const partial = watchPartial(inventory, times);
   const review = new MarkReview(inventory, {
@@ -88,7 +88,7 @@ export function planDeletions(
   });
   const { unmeasured, labelConflicts } = inventory;
   const mayMark = (ulid: string): boolean => !unmeasured.has(ulid) && review.isExpired(ulid);
-  const compaction = planTenant({ ...inventory, blocks, mayMark }, wishes, times.nowMs);
+  const compaction = planTenant({ ...inventory, blocks, mayMark }, policy, times.nowMs);
   // A rewrite under the wrong labels would count as having applied a deletion by the right ones.
   const jobs = compaction.jobs.filter(
     (job) => !job.blocks.some(({ ulid }) => unmeasured.has(ulid) || labelConflicts.has(ulid)),
@@ -143,10 +143,10 @@ export function planDeletions(
     partial,
     doubts: [
       ...doubtsOf(inventory, settings, times),
-      ...Array.from(unrestored, (message): Doubt => ({ reason: "restore", message })),
+      ...Array.from(unrestored, (message): PauseReason => ({ reason: "restore", message })),
     ],
     compaction: { ...compaction, jobs: deletionsDoubt === undefined ? jobs : [] },
-    wishes,
+    policy,
   };
 }
 
@@ -154,7 +154,7 @@ export function planDeletions(
 export function planReplacement(
   job: Job,
   made: readonly BlockMeta[],
-  wishes: Wishes,
+  policy: DeletionPolicy,
   nowMs: number,
 ): MarkAction[] {
   const successors = made.map(({ ulid }) => ulid);
@@ -162,8 +162,8 @@ export function planReplacement(
   const isCopy = job.kind === "downsample";
   const replaced = new Set(made.flatMap(({ origin }) => origin?.replaces ?? []));
   const older = [...(job.outdated ?? []), ...(job.compared ?? [])];
-  const applied = job.pieces ? NO_EDITS : editsOf(job, wishes, nowMs);
-  const atMs = maxOf(expiryTimesMs(job, wishes.retention, nowMs));
+  const applied = job.pieces ? NO_EDITS : editsOf(job, policy, nowMs);
+  const atMs = maxOf(expiryTimesMs(job, policy.retention, nowMs));
   return (isCopy ? older.filter(({ ulid }) => replaced.has(ulid)) : job.blocks).map((block) => {
     // An outdated copy can be made again from its raw block. A compared one may have the only copy of what the edits cut.
     const edits = job.outdated?.includes(block) ? NO_EDITS_APPLIED : lossesOf(block, applied);
@@ -190,10 +190,10 @@ export function planReplacement(
   });
 }
 
-function doubtsOf(inventory: Inventory, settings: DeletionSettings, times: Times): Doubt[] {
+function doubtsOf(inventory: Inventory, settings: DeletionSettings, times: Times): PauseReason[] {
   const { unmeasured } = inventory;
   const [first] = unmeasured;
-  const all: (readonly [Doubt["reason"], string | undefined])[] = [
+  const all: (readonly [PauseReason["reason"], string | undefined])[] = [
     ["clock", times.doubt],
     ["settings", settings.limitsDoubt],
     ["series-deletions", settings.deletionsDoubt],

@@ -6,7 +6,7 @@ import type { Inventory } from "../inventory.ts";
 import type { CompactorMetrics } from "../metrics.ts";
 import { resolutionOf } from "../plan/stream.ts";
 import type { Review } from "../review.ts";
-import { DOUBTS, type Doubt } from "./actions.ts";
+import { PAUSE_KINDS, type PauseReason } from "./actions.ts";
 
 const DOUBTS_MAX = 20;
 
@@ -16,7 +16,7 @@ export interface DeletionReport {
   readonly pendingBytes: number;
   /** Absent: nothing is pending. */
   readonly nextDueMs?: number;
-  readonly doubts: readonly Doubt[];
+  readonly doubts: readonly PauseReason[];
   /** Keys of objects and folders that are not ours. */
   readonly foreign: readonly string[];
 }
@@ -83,7 +83,7 @@ export class DeletionReports {
   forget(user: string): void {
     this.#lateTombstones.delete(user);
     if (!this.#reports.delete(user)) return;
-    for (const reason of DOUBTS) this.#deps.metrics.deletionPaused.remove({ user, reason });
+    for (const reason of PAUSE_KINDS) this.#deps.metrics.deletionPaused.remove({ user, reason });
   }
 }
 

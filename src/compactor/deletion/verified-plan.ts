@@ -6,7 +6,7 @@ import { openRemoteBlock } from "../../blocks/remote-block.ts";
 import { verifyOpenBlock } from "../jobs/verify-block.ts";
 import type { CompactorMetrics } from "../metrics.ts";
 import type { TenantReview } from "../review.ts";
-import type { DeleteAction, Doubt, MarkAction, PendingDeletion } from "./actions.ts";
+import type { DeleteAction, MarkAction, PauseReason, PendingDeletion } from "./actions.ts";
 import { Executor, type ExecutorDependencies } from "./executor.ts";
 import { losslessSuccessors } from "./mark-review.ts";
 import { type DeletionPlan, sizeOf } from "./planner.ts";
@@ -19,7 +19,7 @@ export class VerifyBudget {
 /** What only reading the blocks shows, so a plan alone lacks it. */
 export interface Holds {
   readonly pending: readonly PendingDeletion[];
-  readonly doubts: readonly Doubt[];
+  readonly doubts: readonly PauseReason[];
 }
 
 interface Fault {

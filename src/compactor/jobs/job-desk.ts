@@ -71,11 +71,11 @@ export class JobDesk {
   }
 
   async #replace(work: TenantJob, signal: AbortSignal): Promise<JobOutcome> {
-    const { tenant, job, wishes, plannedAtMs } = work;
+    const { tenant, job, policy, plannedAtMs } = work;
     const outcome = await this.#deps.runner.run(work, signal);
     if (outcome.kind !== "done") return outcome;
     try {
-      for (const mark of planReplacement(job, outcome.blocks, wishes, plannedAtMs)) {
+      for (const mark of planReplacement(job, outcome.blocks, policy, plannedAtMs)) {
         await this.#executor.apply(tenant, mark);
       }
       return outcome;

@@ -20,7 +20,13 @@ import { BLOCK_LAYOUT } from "../../tsdb/block/block-files.ts";
 import type { BlockMeta, BlockOrigin } from "../../tsdb/block/block-meta.ts";
 import { formatBlockMeta } from "../../tsdb/block/format-block-meta.ts";
 import type { MergeOutput } from "../merge/merge-blocks.ts";
-import { type BlockEdits, editsOf, excusedFrom, NO_EDITS, type Wishes } from "../plan/edits.ts";
+import {
+  type BlockEdits,
+  type DeletionPolicy,
+  editsOf,
+  excusedFrom,
+  NO_EDITS,
+} from "../plan/edits.ts";
 import { type Job, writesLossless } from "../plan/job.ts";
 import { resolutionOf } from "../plan/stream.ts";
 import { recordedEditsSince } from "../plan/successors.ts";
@@ -121,9 +127,9 @@ export class JobRunner {
     tombstones: ReadonlyMap<BlockMeta, string>,
     signal: AbortSignal,
   ): Promise<BlockMeta[] | TaskFailure> {
-    const { job, wishes, plannedAtMs } = work;
+    const { job, policy, plannedAtMs } = work;
     // Downsampling cuts nothing: that is left to rewrites.
-    const inForce = editsOf(job, wishes, plannedAtMs);
+    const inForce = editsOf(job, policy, plannedAtMs);
     const edits = job.kind === "downsample" ? NO_EDITS : inForce;
     const lossless = writesLossless(job);
     const task: Task = {
@@ -254,7 +260,7 @@ function uploadOf({ tenant, directory }: JobWork, meta: BlockMeta): BlockUpload 
 export interface TenantJob {
   readonly tenant: string;
   readonly job: Job;
-  readonly wishes: Wishes;
+  readonly policy: DeletionPolicy;
   /** Retention is applied as of this time, which has been checked. */
   readonly plannedAtMs: number;
   /** The listing that it was planned from. */

@@ -1,8 +1,8 @@
 import {
+  DeletedIntervals,
   type ExternalLabels,
-  SeriesCuts,
   SeriesSelector,
-} from "../../blocks/deletions/series-cuts.ts";
+} from "../../blocks/deletions/deleted-intervals.ts";
 import type { TimeSpan } from "../../blocks/deletions/time-spans.ts";
 import { CHUNK_ENCODING, type EncodedSeriesSet } from "../../storage/encoded-series.ts";
 import type { BlockEdits, BlockRange } from "../plan/edits.ts";
@@ -14,7 +14,7 @@ const EVERYTHING: readonly TimeSpan[] = [
 
 /** What is left out of the blocks that a job writes. */
 export class SeriesEdits {
-  readonly #deletions: SeriesCuts;
+  readonly #deletions: DeletedIntervals;
   readonly #rules: readonly {
     readonly hasExpired: boolean;
     readonly selector: SeriesSelector;
@@ -29,7 +29,7 @@ export class SeriesEdits {
     labels: ExternalLabels = {},
   ) {
     this.#range = range;
-    this.#deletions = new SeriesCuts(deletions).inBlockWith(labels);
+    this.#deletions = new DeletedIntervals(deletions).inBlockWith(labels);
     this.#rules = (expiry?.rules ?? []).map(({ hasExpired, selector }) => ({
       hasExpired,
       selector: new SeriesSelector(selector, labels),

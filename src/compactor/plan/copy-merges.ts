@@ -8,7 +8,7 @@ import { INDEX_FILE } from "../../blocks/layout.ts";
 import { type BlockMeta, RESOLUTIONS_MS } from "../../tsdb/block/block-meta.ts";
 import type { CompactionOptions } from "./compactions.ts";
 import { dayCopiesOf } from "./day-copies.ts";
-import { type BlockRange, isPending, type Wishes } from "./edits.ts";
+import { type BlockRange, type DeletionPolicy, isPending } from "./edits.ts";
 import type { Retention } from "./expiry.ts";
 import { type Job, jobOf } from "./job.ts";
 import { externalLabels, groupKey, overlaps } from "./stream.ts";
@@ -44,7 +44,7 @@ export function splitOf(block: BlockMeta): Job {
 export function planCopyMerges(
   copies: readonly BlockMeta[],
   changing: readonly BlockMeta[],
-  options: CompactionOptions & Wishes,
+  options: CompactionOptions & DeletionPolicy,
   nowMs: number,
 ): Job[] {
   const labelsOf = (block: BlockMeta): string => JSON.stringify(externalLabels(block));

@@ -1,7 +1,7 @@
 /** A tenant's blocks as plans see them: each merged copy is replaced by its members (blocks/merged-copies.ts). */
 import { membersOf } from "../../blocks/merged-copies.ts";
 import type { AppliedEdits, BlockMeta } from "../../tsdb/block/block-meta.ts";
-import { editsOf, lossesOf, type Wishes } from "./edits.ts";
+import { type DeletionPolicy, editsOf, lossesOf } from "./edits.ts";
 import { withoutBlindEdits } from "./hints.ts";
 import type { ExpiredBlock } from "./retention.ts";
 
@@ -22,8 +22,12 @@ export function dayCopiesOf(block: BlockMeta): readonly BlockMeta[] {
 }
 
 /** What the edits in force have yet to take from the block, or from any of its members. */
-export function pendingLosses(block: BlockMeta, wishes: Wishes, nowMs: number): AppliedEdits {
-  const all = dayCopiesOf(block).map((one) => lossesOf(one, editsOf(one, wishes, nowMs)));
+export function pendingLosses(
+  block: BlockMeta,
+  policy: DeletionPolicy,
+  nowMs: number,
+): AppliedEdits {
+  const all = dayCopiesOf(block).map((one) => lossesOf(one, editsOf(one, policy, nowMs)));
   const expiry = all.find((lost) => lost.expiry)?.expiry;
   return {
     deletions: [...new Set(all.flatMap((lost) => lost.deletions))],

@@ -7,13 +7,13 @@ import { copyOf } from "../../blocks/copy-of.ts";
 import { keepsTombstoned, keepsTombstonedOfAncestors } from "../../blocks/cuts.ts";
 import { type BlockMeta, RESOLUTIONS_MS } from "../../tsdb/block/block-meta.ts";
 import { isFresh } from "./compactions.ts";
-import { isPending, type Wishes } from "./edits.ts";
+import { type DeletionPolicy, isPending } from "./edits.ts";
 import { type Job, jobOf } from "./job.ts";
 import { isResolutionOver } from "./retention.ts";
 import { groupKey, resolutionOf } from "./stream.ts";
 import { nextResolutionOf, parentOf, type Successors } from "./successors.ts";
 
-export interface DownsamplingOptions extends Wishes {
+export interface DownsamplingOptions extends DeletionPolicy {
   /** Ascending; the last is that of finished blocks. */
   readonly rangesMs: readonly number[];
   /** So long after its upload a block is left alone: it is merged into its day first. */
@@ -107,7 +107,7 @@ export function planDownsampling(
 export function wantsCopy(
   block: BlockMeta,
   successors: Successors,
-  { retention, isLosslessHeld }: Wishes,
+  { retention, isLosslessHeld }: DeletionPolicy,
   nowMs: number,
 ): boolean {
   const isOver = isResolutionOver(block, retention, nowMs);
@@ -129,11 +129,11 @@ function isDue(
 export function needsCopy(
   block: BlockMeta,
   successors: Successors,
-  wishes: Wishes,
+  policy: DeletionPolicy,
   nowMs: number,
 ): boolean {
-  const isOver = isResolutionOver(block, wishes.retention, nowMs);
-  if (!wantsCopy(block, successors, wishes, nowMs)) return false;
+  const isOver = isResolutionOver(block, policy.retention, nowMs);
+  if (!wantsCopy(block, successors, policy, nowMs)) return false;
   if (successors.proofFor(block, isOver) !== undefined) return false;
   // A 1 h copy that proves nothing is made again only when the block is due to expire.
   return (

@@ -1,6 +1,6 @@
 /**
  * What is left out of blocks when they are written: series that somebody deleted, and series whose period of retention is over. Each such
- * wish has an id, and a block says in `compaction.hints` which it has been through, so that it is written again once and not more.
+ * edit has an id, and a block says in `compaction.hints` which it has been through, so that it is written again once and not more.
  */
 import type { SeriesDeletion } from "../../blocks/deletions/series-deletions.ts";
 import type { AppliedEdits, BlockMeta, SeriesExpiry } from "../../tsdb/block/block-meta.ts";
@@ -20,7 +20,8 @@ export interface BlockEdits {
 
 export const NO_EDITS: BlockEdits = { ids: [], deletions: [] };
 
-export interface Wishes {
+/** What jobs may leave out of the blocks that they write. */
+export interface DeletionPolicy {
   readonly deletions: readonly SeriesDeletion[];
   readonly retention: Retention;
   /** The clock or the settings are in doubt: nothing expires. */
@@ -31,7 +32,7 @@ export interface Wishes {
 
 export function editsOf(
   range: BlockRange,
-  { deletions, retention, isExpiryPaused }: Wishes,
+  { deletions, retention, isExpiryPaused }: DeletionPolicy,
   nowMs: number,
 ): BlockEdits {
   const touching = deletions.filter((deletion) => isTouchedBy(range, deletion));
@@ -42,8 +43,8 @@ export function editsOf(
 }
 
 /** The block has yet to go through an edit in force. */
-export function isPending(block: BlockMeta, wishes: Wishes, nowMs: number): boolean {
-  return editsOf(block, wishes, nowMs).ids.some((id) => !hasBeenThrough(block, id));
+export function isPending(block: BlockMeta, policy: DeletionPolicy, nowMs: number): boolean {
+  return editsOf(block, policy, nowMs).ids.some((id) => !hasBeenThrough(block, id));
 }
 
 export function isTouchedBy(
@@ -89,12 +90,12 @@ export function excusedFrom(copy: BlockMeta, job: Job, inForce: BlockEdits): Blo
 export function withdrawnEdit(
   { deletions, expiry }: AppliedEdits,
   block: BlockRange,
-  wishes: Wishes,
+  policy: DeletionPolicy,
   nowMs: number,
 ): string | undefined {
-  const abandoned = deletions.find((id) => !wishes.deletions.some((other) => other.id === id));
+  const abandoned = deletions.find((id) => !policy.deletions.some((other) => other.id === id));
   if (abandoned !== undefined) return `series deletion ${abandoned} was abandoned`;
-  if (expiry === undefined || isWithin(expiry, seriesExpiry(block, wishes.retention, nowMs))) {
+  if (expiry === undefined || isWithin(expiry, seriesExpiry(block, policy.retention, nowMs))) {
     return undefined;
   }
   return "retention no longer expires the series that were removed from it";

@@ -1,4 +1,4 @@
-/** What a block says in `compaction.hints` of what was left out of it: an id for each wish. */
+/** What a block says in `compaction.hints` of what was left out of it: an id for each edit. */
 import { isChangedSince } from "../../blocks/content.ts";
 import { EDIT_HINT as HINT } from "../../blocks/copy-of.ts";
 import { isUlid } from "../../blocks/layout.ts";

@@ -7,7 +7,7 @@
 import { isChangedSince } from "../../blocks/content.ts";
 import { NO_EDITS_APPLIED } from "../../blocks/deletion-mark.ts";
 import type { AppliedEdits, BlockMeta } from "../../tsdb/block/block-meta.ts";
-import { lostBy, type Wishes, withdrawnEdit } from "./edits.ts";
+import { type DeletionPolicy, lostBy, withdrawnEdit } from "./edits.ts";
 import { resolutionOf, streamKey } from "./stream.ts";
 
 export interface RedundantBlock {
@@ -30,7 +30,7 @@ export function covers(other: BlockMeta, block: BlockMeta): boolean {
 /** `blocks`: sound, unmarked and without tombstones. */
 export function redundantBlocks(
   blocks: readonly BlockMeta[],
-  wishes: Wishes,
+  policy: DeletionPolicy,
   nowMs: number,
 ): RedundantBlock[] {
   const found = new Map<string, RedundantBlock>();
@@ -47,10 +47,10 @@ export function redundantBlocks(
     blocks.filter((block) => resolutionOf(block) > 0).map((block) => [block.ulid, block]),
   );
   // Settings or a clock in doubt prove neither that series have expired nor that a cut was withdrawn.
-  const isTrusted = wishes.isExpiryPaused !== true;
+  const isTrusted = policy.isExpiryPaused !== true;
   const isInForce = (edits: AppliedEdits, block: BlockMeta): boolean =>
     (isTrusted || edits.expiry === undefined) &&
-    withdrawnEdit(edits, block, wishes, nowMs) === undefined;
+    withdrawnEdit(edits, block, policy, nowMs) === undefined;
   for (const copy of copies.values()) {
     if (copy.origin === undefined) continue;
     const { replaces, ancestors, edits } = copy.origin;

@@ -8,7 +8,7 @@
 import { formatDuration } from "../../base/duration.ts";
 import { hasHadTombstones, keepsTombstoned } from "../../blocks/cuts.ts";
 import type { BlockMeta } from "../../tsdb/block/block-meta.ts";
-import type { Wishes } from "./edits.ts";
+import type { DeletionPolicy } from "./edits.ts";
 import { isPast, longestPeriod, type Retention } from "./expiry.ts";
 import { resolutionOf, seriesKey } from "./stream.ts";
 import { Successors } from "./successors.ts";
@@ -27,13 +27,13 @@ export interface ExpiredBlock {
 export function expiredBlocks(
   blocks: readonly BlockMeta[],
   unsound: Pick<ReadonlySet<string>, "has">,
-  wishes: Wishes,
+  policy: DeletionPolicy,
   nowMs: number,
   marked?: Pick<ReadonlySet<string>, "has">,
 ): ExpiredBlock[] {
-  const { retention } = wishes;
+  const { retention } = policy;
   const sound = blocks.filter(({ ulid }) => !unsound.has(ulid));
-  const successors = new Successors(sound, wishes, nowMs);
+  const successors = new Successors(sound, policy, nowMs);
   const found = blocks.flatMap((block) => {
     const { ulid, maxTimeMs } = block;
     const expired = (periodMs: number, more: string): ExpiredBlock[] => {

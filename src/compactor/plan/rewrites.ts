@@ -1,6 +1,6 @@
 import type { BlockMeta } from "../../tsdb/block/block-meta.ts";
 import { needsCopy, type Untouchable, wantsCopy } from "./downsampling.ts";
-import { isPending, type Wishes } from "./edits.ts";
+import { type DeletionPolicy, isPending } from "./edits.ts";
 import { type Job, jobOf } from "./job.ts";
 import { groupKey } from "./stream.ts";
 import { nextResolutionOf } from "./successors.ts";
@@ -11,18 +11,18 @@ import { nextResolutionOf } from "./successors.ts";
 export function planRewrites(
   blocks: readonly BlockMeta[],
   { planned, marked, successors }: Untouchable,
-  wishes: Wishes,
+  policy: DeletionPolicy,
   nowMs: number,
 ): Job[] {
   const busy = new Set(planned.flatMap((job) => job.blocks.map(({ ulid }) => ulid)));
-  const pending = new Set(blocks.filter((block) => isPending(block, wishes, nowMs)));
-  if (pending.size > 0 && wishes.retention.isDownsampled) {
+  const pending = new Set(blocks.filter((block) => isPending(block, policy, nowMs)));
+  if (pending.size > 0 && policy.retention.isDownsampled) {
     // Made again of what is written again: so they lack what was taken out, and nothing else.
     for (const block of blocks) {
       const resolutionMs = nextResolutionOf(block);
       if (resolutionMs === undefined || marked.has(block.ulid)) continue;
       const isCopied = pending.has(block) ? wantsCopy : needsCopy;
-      if (!isCopied(block, successors, wishes, nowMs)) continue;
+      if (!isCopied(block, successors, policy, nowMs)) continue;
       for (const { ulid } of successors.olderCopies(block, resolutionMs)) busy.add(ulid);
     }
   }

@@ -6,7 +6,7 @@ import { copyOf, mayBeCut } from "../../blocks/copy-of.ts";
 import { editsSince } from "../../blocks/cuts.ts";
 import { type BlockMeta, RESOLUTIONS_MS } from "../../tsdb/block/block-meta.ts";
 import { isLossless } from "../../tsdb/block/lossless.ts";
-import type { Wishes } from "./edits.ts";
+import type { DeletionPolicy } from "./edits.ts";
 import { isExpiryInForce, isPast } from "./expiry.ts";
 import { hasBeenThrough, hasOwnExpiry, isAsEdited, ownDeletions } from "./hints.ts";
 import { resolutionOf, seriesKey } from "./stream.ts";
@@ -38,7 +38,7 @@ export class Successors {
   /** A damaged copy can be replaced, but stands in for no block. */
   constructor(
     blocks: readonly BlockMeta[],
-    { retention, deletions }: Wishes,
+    { retention, deletions }: DeletionPolicy,
     nowMs: number,
     isDamaged: (ulid: string) => boolean = () => false,
   ) {

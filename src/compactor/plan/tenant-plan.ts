@@ -11,7 +11,7 @@ import { planComparisons } from "./comparisons.ts";
 import { planCopyMerges, splitOf } from "./copy-merges.ts";
 import { DayCopies, dayCopiesOf } from "./day-copies.ts";
 import { planDownsampling } from "./downsampling.ts";
-import type { Wishes } from "./edits.ts";
+import type { DeletionPolicy } from "./edits.ts";
 import { type Job, writesLossless } from "./job.ts";
 import { type RedundantBlock, redundantBlocks } from "./redundant.ts";
 import { type ExpiredBlock, expiredBlocks } from "./retention.ts";
@@ -36,7 +36,7 @@ export interface TenantBlocks {
   readonly mayMark?: (ulid: string) => boolean;
 }
 
-export interface PlanOptions extends CompactionOptions, Wishes {}
+export interface PlanOptions extends CompactionOptions, DeletionPolicy {}
 
 export interface TenantPlan {
   /** To be marked for deletion at once, before any job. */

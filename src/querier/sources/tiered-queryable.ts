@@ -205,7 +205,7 @@ export class TieredQueryable implements Queryable {
 
   async #planTiers(
     tenant: string,
-    request: ChosenRange & Pick<SelectRequest, "partial" | "shard" | "reportView">,
+    request: ChosenRange & Pick<SelectRequest, "partial" | "shard" | "reportDigest">,
     choice: ResolutionChoice,
   ): Promise<TierPlan> {
     const { minTimeMs, maxTimeMs } = request;
@@ -224,7 +224,7 @@ export class TieredQueryable implements Queryable {
         range,
         choice,
         request.shard,
-        request.reportView,
+        request.reportDigest,
       );
     } catch (error) {
       // Within the ingesters' retention, an unavailable bucket is a warning, not a failure.

@@ -75,8 +75,8 @@ export class CachedExtents {
   }
 
   /** A result from another state must not be stored: it would be validated against this one. */
-  hasViews(views: Iterable<string>): boolean {
-    return this.#state?.hasViews(views) === true;
+  hasDigests(digests: Iterable<string>): boolean {
+    return this.#state?.hasDigests(digests) === true;
   }
 
   /** `results`: the new extents, by the gap that they fill. Resolves when they are written. */

@@ -13,7 +13,7 @@ import { blockFacts, overlaps } from "../../blocks/block-facts.ts";
 import type { BucketIndex } from "../../blocks/bucket-index.ts";
 import type { DeletedTenants } from "../../blocks/deleted-tenants.ts";
 import type { KnownState } from "../../blocks/deletions/known-deletions.ts";
-import { blocksDigest, isOwnView, type TenantView } from "../../blocks/views.ts";
+import { blocksDigest, type DigestedState, isOwnState } from "../../blocks/state-digests.ts";
 import type { Limits } from "../../model/limits.ts";
 import { tenantsOf } from "../../query/tenants.ts";
 import { HOUR_MS, type LateSamples, mergeLateSamples } from "../../storage/late-samples.ts";
@@ -25,8 +25,8 @@ export interface InvalidationState {
   blocksMark(range: TimeRange): string;
   /** A series deletion is pending. */
   readonly isDeleting?: boolean;
-  /** Whether a querier that reports these views has computed its result from this state. */
-  hasViews(views: Iterable<string>): boolean;
+  /** Whether a querier that reports these state digests has computed its result from this state. */
+  hasDigests(digests: Iterable<string>): boolean;
 }
 
 export const NEVER_VALID = "";
@@ -60,7 +60,7 @@ const TENANT_DELETION_MS = 60_000;
 /** Ingesters have dropped their copies of blocks by this age. */
 const INGESTED_MS = 2 * 86_400_000;
 
-interface TenantState extends TenantView {
+interface TenantState extends DigestedState {
   readonly tenant: string;
   readonly isDeleting: boolean;
   /** Undefined: results for the range can change while this state stays the same. */
@@ -99,7 +99,7 @@ export class InvalidationSource {
     return {
       late: mergeLateSamples(late),
       isDeleting: all.some(({ isDeleting }) => isDeleting),
-      hasViews: (views) => [...views].every((view) => isOwnView(view, byTenant)),
+      hasDigests: (digests) => [...digests].every((one) => isOwnState(one, byTenant)),
       blocksMark: (range) => {
         if (tenants.some((one) => this.#deps.warnsFrom?.(one, range.minTimeMs))) return NEVER_VALID;
         const texts = all.map(({ textOf }) => textOf(range));

@@ -119,7 +119,7 @@ export class LabelsCache {
     const ofDays = { ...query, startMs: days.minTimeMs, endMs: days.maxTimeMs };
     const { views = [], ...list } = await load(ofDays, signal);
     // A list with warnings may be incomplete.
-    if (list.warnings.length === 0 && state.hasViews(views) && isSmall(list.items)) {
+    if (list.warnings.length === 0 && state.hasDigests(views) && isSmall(list.items)) {
       const blocks = state.blocksMark(days);
       const cached: StoredList = { checkedAtMs: nowMs, blocks, list };
       lists.set(key, Buffer.from(JSON.stringify(cached)), limits.resultsCacheTtlForLabelsQueryMs);

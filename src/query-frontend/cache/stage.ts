@@ -43,7 +43,7 @@ export function cacheStage(cache: FrontendCache | undefined, clock: Clock): Stag
     runner.count(textBytes);
     await memory.reserve(textBytes);
     const isWanted = (result: SplitResult): boolean =>
-      isUncached || (isDivisible(result) && entries.hasViews(result.views));
+      isUncached || (isDivisible(result) && entries.hasDigests(result.views));
     const [cached, fresh] = await Promise.all([
       Promise.all(hits.map((hit) => readHit(hit, positions, share))),
       runner.runJoined(
@@ -57,7 +57,7 @@ export function cacheStage(cache: FrontendCache | undefined, clock: Clock): Stag
     const redone = await runner.runJoined(
       cached.flatMap((hit) => (isUsable(hit) ? [] : [hit.window])),
     );
-    const storable = fresh.filter(({ views }) => entries.hasViews(views));
+    const storable = fresh.filter(({ views }) => entries.hasDigests(views));
     const added = new Map(gaps.flatMap((gap) => extentFor(gap, storable, positions)));
     const stored = entries.store(lookups, added);
     const joined = memory.join(

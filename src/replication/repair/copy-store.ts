@@ -13,8 +13,8 @@ import { newUlid } from "../../base/ulid.ts";
 import { finish } from "../../base/work.ts";
 import type { DeletedTenants } from "../../blocks/deleted-tenants.ts";
 import { withoutCuts } from "../../blocks/deletions/cut-series.ts";
+import { DeletedIntervals } from "../../blocks/deletions/deleted-intervals.ts";
 import { type PastDeletion, readDeletionHistory } from "../../blocks/deletions/deletions-store.ts";
-import { SeriesCuts } from "../../blocks/deletions/series-cuts.ts";
 import type { LimitsSource } from "../../model/limits.ts";
 import type { Bucket } from "../../objstore/bucket.ts";
 import type { EncodedSeriesSet } from "../../storage/encoded-series.ts";
@@ -101,7 +101,7 @@ export class CopyStore {
     if (await deletedTenants.isErasing(tenant)) {
       throw new OpError("unavailable", `a peer still has tenant ${tenant}, which is being deleted`);
     }
-    const cuts = new SeriesCuts(deletions.final);
+    const cuts = new DeletedIntervals(deletions.final);
     const sets: EncodedSeriesSet[] = [];
     for (const { set } of live) {
       if (!cuts.areNone) await pause();

@@ -12,9 +12,9 @@ import { newUlid } from "../../base/ulid.ts";
 import type { BucketIndex } from "../../blocks/bucket-index.ts";
 import type { BucketIndexes } from "../../blocks/bucket-indexes.ts";
 import type { DeletedTenants } from "../../blocks/deleted-tenants.ts";
+import { DeletedIntervals } from "../../blocks/deletions/deleted-intervals.ts";
 import { readDeletions } from "../../blocks/deletions/deletions-store.ts";
 import { pendingDeletionText } from "../../blocks/deletions/pending-writes.ts";
-import { SeriesCuts } from "../../blocks/deletions/series-cuts.ts";
 import { blockFile, META_FILE } from "../../blocks/layout.ts";
 import { uploadBlock } from "../../blocks/upload-block.ts";
 import type { Bucket } from "../../objstore/bucket.ts";
@@ -202,7 +202,7 @@ export class Backfiller {
   /** A series deletion that is still active would silently take the new samples too. */
   async #checkDeletions(tenant: string, buffer: SampleBuffer): Promise<void> {
     for (const deletion of await readDeletions(this.#deps.bucket, tenant)) {
-      const cuts = new SeriesCuts([deletion]).within(buffer);
+      const cuts = new DeletedIntervals([deletion]).within(buffer);
       if (cuts.areNone) continue;
       for await (const set of buffer.batches()) {
         await pause(this.#deps.clock);

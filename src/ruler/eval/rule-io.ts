@@ -4,9 +4,9 @@ import type { Clock } from "../../base/clock.ts";
 import { OpError } from "../../base/errors.ts";
 import { FirstRuns } from "../../base/first-runs.ts";
 import { QueryGate } from "../../base/query-gate.ts";
+import type { DeletedIntervals } from "../../blocks/deletions/deleted-intervals.ts";
 import type { KnownDeletions } from "../../blocks/deletions/known-deletions.ts";
 import { isDeletionWarning } from "../../blocks/deletions/known-deletions.ts";
-import type { SeriesCuts } from "../../blocks/deletions/series-cuts.ts";
 import { answerFor } from "../../http/errors.ts";
 import { parseTenant } from "../../http/tenancy.ts";
 import { CUSTOM_BUCKETS_SCHEMA, type Histogram } from "../../model/histogram.ts";
@@ -42,7 +42,7 @@ export interface RuleIo {
    */
   write(tenant: string, points: Iterable<Point>, timeMs: number): Promise<string[]>;
   /** What the tenant's series deletions cover. */
-  deleted?(tenant: string): Promise<SeriesCuts | undefined>;
+  deleted?(tenant: string): Promise<DeletedIntervals | undefined>;
   /** Runs one rule when it is the tenant's turn. `isQuick`: it is expected to end soon. Undefined: it has not run here. */
   inTurn<Result>(
     tenant: string,
@@ -188,7 +188,7 @@ export class LiveIo implements RuleIo {
     }
   }
 
-  async deleted(tenant: string): Promise<SeriesCuts | undefined> {
+  async deleted(tenant: string): Promise<DeletedIntervals | undefined> {
     return (await this.#deps.deletions?.of(tenant))?.cuts;
   }
 

@@ -31,13 +31,13 @@ export interface TenantDeletionsView {
   readonly pendingCount: number;
   readonly pendingBytes: number;
   readonly nextDueMs?: number;
-  readonly doubts: readonly DoubtView[];
+  readonly doubts: readonly PauseReasonView[];
   /** Keys of objects and folders that are not ours. */
   readonly foreign: readonly string[];
 }
 
 /** Why something is kept that might otherwise be deleted. */
-export interface DoubtView {
+export interface PauseReasonView {
   readonly reason: string;
   readonly message: string;
 }
@@ -86,7 +86,7 @@ export interface PlannedJobs {
   /** In the order in which they are done. */
   readonly jobs: readonly PlannedJob[];
   readonly pending: readonly PendingDeletionView[];
-  readonly doubts: readonly DoubtView[];
+  readonly doubts: readonly PauseReasonView[];
 }
 
 export interface PlannedJob extends JobView {

@@ -10,7 +10,11 @@ import {
 } from "../format.ts";
 import { type Html, html } from "../html.ts";
 import type { Verdict } from "../verdict.ts";
-import type { DoubtView, PendingDeletionView, TenantDeletionsView } from "./compactor-source.ts";
+import type {
+  PauseReasonView,
+  PendingDeletionView,
+  TenantDeletionsView,
+} from "./compactor-source.ts";
 
 const ROWS_MAX = 200;
 const FACTS_MAX = 5;
@@ -106,7 +110,7 @@ export function pendingJson(pending: readonly PendingDeletionView[]): object[] {
   }));
 }
 
-export function doubtNotices(doubts: readonly DoubtView[]): Html[] {
+export function doubtNotices(doubts: readonly PauseReasonView[]): Html[] {
   return doubts
     .slice(0, FACTS_MAX)
     .map(

@@ -12,7 +12,7 @@ import { defaultConfig } from "../../../src/config/defaults.ts";
 import { readAggregates } from "../../../src/storage/aggregate-parts.ts";
 import { chunkBytes } from "../../../src/storage/opaque-chunks.ts";
 import type { Queryable } from "../../../src/storage/queryable.ts";
-import { type SelectRequest, UNKNOWN_VIEW } from "../../../src/storage/queryable.ts";
+import { type SelectRequest, UNKNOWN_STATE } from "../../../src/storage/queryable.ts";
 import { decodeSpans } from "../../../src/storage/span-codec.ts";
 import { queryWindows } from "../../../src/tsdb/downsample/query-windows.ts";
 import { HOUR, MINUTE, windowChunks } from "../../promql/downsampled-fixture.ts";
@@ -82,7 +82,7 @@ test("a query has what was not deleted, and all of it [slow]", async () => {
       fc.array(deletion, { maxLength: 4 }),
       fc.array(chunks, { minLength: SERIES.length, maxLength: SERIES.length }),
       fc.integer({ min: 1, max: 12 }),
-      async (wishes, times, chunkSamples) => {
+      async (policy, times, chunkSamples) => {
         const series = SERIES.map(({ job, pod }, i): TestSeries => {
           const labels = labelsOf({ __name__: "up", job, ...(pod === "" ? {} : { pod }) });
           const samples = times[i]!.sort((a, b) => a - b).map((at) => [at, at + i] as const);
@@ -90,7 +90,7 @@ test("a query has what was not deleted, and all of it [slow]", async () => {
           while (samples.length > 0) cut.push(samples.splice(0, chunkSamples));
           return { labels, chunks: cut };
         });
-        const deletions = wishes.map(({ selectors, from, to }, i) => ({
+        const deletions = policy.map(({ selectors, from, to }, i) => ({
           id: String(i),
           selectors,
           minTimeMs: Math.min(from, to),
@@ -135,8 +135,8 @@ test("a series and its labels are listed as long as it has a sample left [slow]"
       fc.array(times, { minLength: SERIES.length, maxLength: SERIES.length }),
       fc.nat(2),
       fc.boolean(),
-      async (wishes, allTimes, limit, isPrometheus) => {
-        const deletions = wishes.map(({ selectors, from, to }, i) => ({
+      async (policy, allTimes, limit, isPrometheus) => {
+        const deletions = policy.map(({ selectors, from, to }, i) => ({
           id: String(i),
           selectors,
           minTimeMs: Math.min(from, to),
@@ -324,9 +324,9 @@ test("downsampled data of a series with a pending deletion is not cacheable, wha
         limits: NO_LIMITS,
         minTimeMs: 0,
         maxTimeMs: HOUR,
-        reportView: (view) => void views.push(view),
+        reportDigest: (view) => void views.push(view),
       },
     );
-    assert.equal(!views.includes(UNKNOWN_VIEW), isCacheable, `${selector} ${fromMs}`);
+    assert.equal(!views.includes(UNKNOWN_STATE), isCacheable, `${selector} ${fromMs}`);
   }
 });

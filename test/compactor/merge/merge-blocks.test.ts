@@ -101,7 +101,7 @@ test("property: blocks hold the union of the sources, each series in its shard, 
       sourceList,
       fc.integer({ min: 1, max: 3 }),
       deletions,
-      async (list, shards, wishes) => {
+      async (list, shards, policy) => {
         const expected: Content[] = Array.from({ length: shards }, () => ({}));
         for (const [series, labels] of labelSets.entries()) {
           const entries = Object.entries(labels);
@@ -111,7 +111,7 @@ test("property: blocks hold the union of the sources, each series in its shard, 
           const times = new Set(list.flatMap((source) => source[series]?.times ?? []));
           const kept = [...times]
             .map((time) => time * 10)
-            .filter((timeMs) => !wishes.some((wish) => isDeleted(labels, timeMs, wish)))
+            .filter((timeMs) => !policy.some((wish) => isDeleted(labels, timeMs, wish)))
             .sort((left, right) => left - right);
           if (kept.length === 0) continue;
           const shard = Number(xxhash64(bytes) % BigInt(shards));
@@ -133,7 +133,7 @@ test("property: blocks hold the union of the sources, each series in its shard, 
             ),
           })),
         );
-        const asked = wishes.map((wish) => ({ ...wish, id: "", requestedAtMs: 0 }));
+        const asked = policy.map((wish) => ({ ...wish, id: "", requestedAtMs: 0 }));
         const { contents } = await merge(sources, { shards, edits: { deletions: asked } });
         assert.deepEqual(contents, expected);
       },

@@ -12,7 +12,7 @@ import { type KnownSidecar, labelSetId, type SidecarSource } from "../../../src/
 import {
   type Queryable,
   type SelectRequest,
-  UNKNOWN_VIEW,
+  UNKNOWN_STATE,
 } from "../../../src/storage/queryable.ts";
 import { grow } from "../../ring/fixture.ts";
 import { decodeSeries, MemoryQueryable, testSeries } from "../../testkit/memory-queryable.ts";
@@ -145,7 +145,7 @@ test("an out-of-order block, also merged, does not hide the head that it overlap
 
 test("a result is not cached if Prometheus is read beyond its recent hours", async () => {
   for (const [uploadedHoursAgo, expected] of [
-    [9, [UNKNOWN_VIEW]],
+    [9, [UNKNOWN_STATE]],
     [3, []],
   ] as const) {
     const fixture = new Fixture();
@@ -154,7 +154,7 @@ test("a result is not cached if Prometheus is read beyond its recent hours", asy
     const views: string[] = [];
     await fixture.select({
       minTimeMs: fixture.ago(100),
-      reportView: (view) => void views.push(view),
+      reportDigest: (view) => void views.push(view),
     });
     assert.deepEqual(views, expected);
   }
@@ -325,7 +325,7 @@ test("cached answers are used for old times only, and not after a sidecar has co
   const stored = {
     late: { knownSinceMs: 0, hours: [] },
     blocksMark: () => "3b",
-    hasViews: () => true,
+    hasDigests: () => true,
   };
   const histories = withSidecarInvalidation(
     { of: async () => stored },
@@ -362,7 +362,7 @@ test("the sidecars of a tenant under deletion are not read", async () => {
   fixture.isDeleting = true;
   assert.deepEqual((await fixture.select()).from, []);
   const views: string[] = [];
-  const reportView = (view: string): void => void views.push(view);
-  await fixture.queryable.select("t", { ...SELECT_ALL, reportView });
-  assert.deepEqual(views, [UNKNOWN_VIEW], "nor is that cached: the tenant may be restored");
+  const reportDigest = (view: string): void => void views.push(view);
+  await fixture.queryable.select("t", { ...SELECT_ALL, reportDigest });
+  assert.deepEqual(views, [UNKNOWN_STATE], "nor is that cached: the tenant may be restored");
 });

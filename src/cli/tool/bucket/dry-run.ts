@@ -117,13 +117,13 @@ function tenantRows({ inventory, plan, times: { nowMs } }: TenantReview): Row[] 
     reason,
     evidence,
   });
-  const { wishes } = plan;
+  const { policy } = plan;
   const marked = new Set([...inventory.markedForDeletion, ...plan.marks.map(({ ulid }) => ulid)]);
   const later = inventory.metas.flatMap((block) => {
     if (marked.has(block.ulid)) return [];
     if (
-      !wishes.isExpiryPaused &&
-      isResolutionOver(block, wishes.retention, nowMs)(resolutionOf(block))
+      !policy.isExpiryPaused &&
+      isResolutionOver(block, policy.retention, nowMs)(resolutionOf(block))
     ) {
       return [
         row(
@@ -134,9 +134,9 @@ function tenantRows({ inventory, plan, times: { nowMs } }: TenantReview): Row[] 
         ),
       ];
     }
-    const lost = pendingLosses(block, wishes, nowMs);
+    const lost = pendingLosses(block, policy, nowMs);
     return [
-      ...wishes.deletions
+      ...policy.deletions
         .filter(({ id }) => lost.deletions.includes(id))
         .map(({ id, selectors }) =>
           row(block.ulid, "rewrite", "series-deletion", `without ${selectors.join(", ")} (${id})`),

@@ -253,7 +253,7 @@ function whyAgain({ inventory, plan, times }: TenantReview, ulid: string): strin
   if (mark !== undefined) return `mark it again: ${mark.evidence}`;
   const block = inventory.metas.find((meta) => meta.ulid === ulid);
   if (block === undefined) return undefined;
-  const lost = pendingLosses(block, plan.wishes, times.nowMs);
+  const lost = pendingLosses(block, plan.policy, times.nowMs);
   const [id] = lost.deletions;
   if (id !== undefined)
     return `apply a series deletion to it again; abandon that with --series-deletion=${id}`;

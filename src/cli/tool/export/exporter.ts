@@ -4,8 +4,8 @@ import { unlessMissing } from "../../../base/own-files.ts";
 import type { IndexedBlock } from "../../../blocks/bucket-index.ts";
 import type { ChosenBlock } from "../../../blocks/choose-blocks.ts";
 import { hasDeletionMark } from "../../../blocks/deleted-tenants.ts";
+import { DeletedIntervals } from "../../../blocks/deletions/deleted-intervals.ts";
 import { readDeletions } from "../../../blocks/deletions/deletions-store.ts";
-import { SeriesCuts } from "../../../blocks/deletions/series-cuts.ts";
 import type { TimeSpan } from "../../../blocks/deletions/time-spans.ts";
 import { openRemoteBlock } from "../../../blocks/remote-block.ts";
 import type { Matcher } from "../../../model/matchers.ts";
@@ -38,7 +38,7 @@ export async function exportTenant(job: ExportJob, machine: CommandMachine): Pro
   const { bucket, tenant, range, directory, scratch } = job;
   const { err } = machine;
   // Read first: a deletion that finishes after the listing would be in neither.
-  const cuts = new SeriesCuts(await readDeletions(bucket, tenant));
+  const cuts = new DeletedIntervals(await readDeletions(bucket, tenant));
   const { index, listed } = await readTenantBlocks(bucket, tenant, machine.clock.nowMs());
   if (await hasDeletionMark(bucket, tenant, new AbortController().signal)) {
     throw new CommandError(`${tenant} is deleted; muninn tool bucket restore takes that back`);

@@ -3,7 +3,7 @@ import { ByteWriter } from "../../../base/byte-writer.ts";
 import { OpError } from "../../../base/errors.ts";
 import type { IndexedBlock } from "../../../blocks/bucket-index.ts";
 import type { ChosenBlock } from "../../../blocks/choose-blocks.ts";
-import type { SeriesCuts } from "../../../blocks/deletions/series-cuts.ts";
+import type { DeletedIntervals } from "../../../blocks/deletions/deleted-intervals.ts";
 import { spansLeft, type TimeSpan, wholeWindows } from "../../../blocks/deletions/time-spans.ts";
 import { ChunkKernel, type Columns } from "../../../kernel/host/chunk-kernel.ts";
 import type { Matcher } from "../../../model/matchers.ts";
@@ -22,7 +22,7 @@ const DAY_MS = 86_400_000;
 export interface Selection {
   readonly matchers: readonly Matcher[];
   /** Of the pending series deletions. */
-  readonly cuts: SeriesCuts;
+  readonly cuts: DeletedIntervals;
 }
 
 interface Batch {

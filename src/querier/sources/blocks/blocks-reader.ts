@@ -7,7 +7,7 @@ import { perform } from "../../../base/work.ts";
 import { INGESTER, isUpload } from "../../../blocks/block-source.ts";
 import type { BucketIndex, IndexedBlock } from "../../../blocks/bucket-index.ts";
 import type { ChosenRange } from "../../../blocks/choose-blocks.ts";
-import { blocksView } from "../../../blocks/views.ts";
+import { blocksStateDigest } from "../../../blocks/state-digests.ts";
 import type { BlocksResponse, StoreGatewayClient } from "../../../rpc/store-gateway.ts";
 import type { EncodedSeriesSet } from "../../../storage/encoded-series.ts";
 import {
@@ -20,10 +20,10 @@ import {
   type LabelsRequest,
   type MatchRequest,
   type PartialAnswers,
-  type ReportView,
+  type ReportDigest,
   type SelectRequest,
   type SeriesRequest,
-  UNKNOWN_VIEW,
+  UNKNOWN_STATE,
 } from "../../../storage/queryable.ts";
 import type { SeriesShard } from "../../../storage/series-shard.ts";
 import { TIED_VALUES } from "../../../storage/warnings.ts";
@@ -82,7 +82,7 @@ export interface BlocksScope {
   readonly isSpare?: boolean;
   readonly shard?: SeriesShard | undefined;
   readonly plan: BlocksPlan;
-  readonly reportView?: ReportView | undefined;
+  readonly reportDigest?: ReportDigest | undefined;
   /** Called if a planned block could not be read, also if others stood in for it. */
   readonly onMissing?: () => void;
 }
@@ -110,31 +110,31 @@ export class BlocksReader {
     range: ChosenRange,
     choice: ResolutionChoice,
     shard?: SeriesShard,
-    reportView?: ReportView,
+    reportDigest?: ReportDigest,
   ): Promise<BlocksScope> {
     const index = await this.#deps.indexes.get(tenant);
-    reportView?.(blocksView(tenant, index, range));
+    reportDigest?.(blocksStateDigest(tenant, index, range));
     const plan = this.#withoutExpiredDamage(
       tenant,
       onlyBlocksOf(planBlocks(index, range, choice), shard),
     );
-    return { tenant, range, choice, isUploads: false, shard, plan, reportView };
+    return { tenant, range, choice, isUploads: false, shard, plan, reportDigest };
   }
 
   /** Plans the blocks that ingesters may not have. Undefined if the index is not available soon. */
   async planUploads(
     tenant: string,
     range: ChosenRange,
-    reportView?: ReportView,
+    reportDigest?: ReportDigest,
   ): Promise<BlocksScope | undefined> {
     const index = await this.#deps.indexes.getSoon(tenant);
     if (index === undefined) return undefined;
-    reportView?.(blocksView(tenant, index, range));
+    reportDigest?.(blocksStateDigest(tenant, index, range));
     const plan = this.#withoutExpiredDamage(
       tenant,
       this.#onlyUploads(tenant, planBlocks(index, range, RAW)),
     );
-    return { tenant, range, choice: RAW, isUploads: true, plan, reportView };
+    return { tenant, range, choice: RAW, isUploads: true, plan, reportDigest };
   }
 
   /** The compactor does not delete a damaged block, so its warning would outlast the retention. */
@@ -165,7 +165,7 @@ export class BlocksReader {
     if (isProjected && done.results.filter(({ seriesCount }) => seriesCount > 0).length > 1) {
       return await this.select(scope, everyLabel);
     }
-    if (done.hasOtherTombstones) scope.reportView?.(UNKNOWN_VIEW);
+    if (done.hasOtherTombstones) scope.reportDigest?.(UNKNOWN_STATE);
     const notes = new Set(warnings);
     // A store-gateway's result may stand for any number of replicas, so this vote proves nothing.
     const vote = byMajority(request, (_, span) => {
@@ -213,7 +213,7 @@ export class BlocksReader {
   ): Promise<BlocksRead<Result>> {
     const { done, warnings } = await this.#read(scope, partial, read);
     for (const warning of warnings) warn?.(warning);
-    if (done.hasOtherTombstones) scope.reportView?.(UNKNOWN_VIEW);
+    if (done.hasOtherTombstones) scope.reportDigest?.(UNKNOWN_STATE);
     return done;
   }
 
@@ -235,7 +235,7 @@ export class BlocksReader {
     let missing: readonly MissingBlock[] = [];
     let last = plan;
     if (done.missing.length > 0) {
-      scope.reportView?.(UNKNOWN_VIEW);
+      scope.reportDigest?.(UNKNOWN_STATE);
       scope.onMissing?.();
       last = await this.#renewedPlan(scope, done.missing);
       const lost = done.missing.filter(

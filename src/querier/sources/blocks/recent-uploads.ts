@@ -61,12 +61,12 @@ export class RecentUploads implements Queryable {
 
   async #plan(
     tenant: string,
-    { minTimeMs, maxTimeMs, reportView }: SelectRequest | MatchRequest,
+    { minTimeMs, maxTimeMs, reportDigest }: SelectRequest | MatchRequest,
   ): Promise<Plan> {
     const { others, completeSinceMs, blocks } = this.#deps;
     const range = { minTimeMs: Math.max(minTimeMs, completeSinceMs(tenant, minTimeMs)), maxTimeMs };
     if (range.minTimeMs > maxTimeMs) return { queryable: others, warnings: [] };
-    const scope = await blocks.planUploads(tenant, range, reportView);
+    const scope = await blocks.planUploads(tenant, range, reportDigest);
     if (scope === undefined) {
       const warning =
         "object storage is unavailable: samples that did not come by remote write may be missing";

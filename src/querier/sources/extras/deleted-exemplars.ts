@@ -1,8 +1,8 @@
 import { LRUCache } from "lru-cache";
 import type { Clock } from "../../../base/clock.ts";
+import { SeriesSelector } from "../../../blocks/deletions/deleted-intervals.ts";
 import { readDeletionHistory } from "../../../blocks/deletions/deletions-store.ts";
 import type { KnownDeletions } from "../../../blocks/deletions/known-deletions.ts";
-import { SeriesSelector } from "../../../blocks/deletions/series-cuts.ts";
 import type { TimeSpan } from "../../../blocks/deletions/time-spans.ts";
 import { type Labels } from "../../../model/labels.ts";
 import type { Bucket } from "../../../objstore/bucket.ts";

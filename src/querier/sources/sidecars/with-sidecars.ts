@@ -22,7 +22,7 @@ import {
   type Queryable,
   type SelectRequest,
   type SeriesRequest,
-  UNKNOWN_VIEW,
+  UNKNOWN_STATE,
 } from "../../../storage/queryable.ts";
 import { describeSidecar, isServing, planSidecars, type SidecarPlan } from "./sidecar-plan.ts";
 
@@ -117,7 +117,7 @@ export class WithSidecars implements Queryable {
     // It fails only for a tenant whose deletion has not been seen to end.
     if (await deletedTenants.isDeleting(tenant)) {
       // A restore brings these samples back without a change of the blocks.
-      request.reportView?.(UNKNOWN_VIEW);
+      request.reportDigest?.(UNKNOWN_STATE);
       return [];
     }
     const index = await this.#indexFor(tenant, request, nowMs);
@@ -126,7 +126,7 @@ export class WithSidecars implements Queryable {
     for (const warning of warnings) request.warn?.(warning);
     // The cache takes only the recent hours to come from Prometheus, which reports no changes.
     if (reads.some(({ minTimeMs }) => minTimeMs < nowMs - RECENT_MS))
-      request.reportView?.(UNKNOWN_VIEW);
+      request.reportDigest?.(UNKNOWN_STATE);
     return reads;
   }
 

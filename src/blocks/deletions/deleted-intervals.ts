@@ -51,8 +51,8 @@ interface Cut {
 
 const NOTHING: readonly TimeSpan[] = [];
 
-/** What series have lost by deletions. */
-export class SeriesCuts {
+/** The time intervals that deletion requests remove from each series, like the tombstones of a Prometheus block. */
+export class DeletedIntervals {
   readonly #cuts: readonly Cut[];
 
   constructor(deletions: readonly SeriesDeletion[], cuts?: readonly Cut[]) {
@@ -75,20 +75,20 @@ export class SeriesCuts {
   }
 
   /** Those that touch a time. */
-  within({ minTimeMs, maxTimeMs }: TimeSpan): SeriesCuts {
+  within({ minTimeMs, maxTimeMs }: TimeSpan): DeletedIntervals {
     const touching = this.#cuts.filter(
       ({ span }) => span.minTimeMs <= maxTimeMs && span.maxTimeMs >= minTimeMs,
     );
-    return touching.length === this.#cuts.length ? this : new SeriesCuts([], touching);
+    return touching.length === this.#cuts.length ? this : new DeletedIntervals([], touching);
   }
 
   /** For the series as a block stores them, without its external labels. */
-  inBlockWith(external: ExternalLabels): SeriesCuts {
+  inBlockWith(external: ExternalLabels): DeletedIntervals {
     const cuts = this.#cuts.map(({ span, selector }) => ({
       span,
       selector: new SeriesSelector(selector.text, external),
     }));
-    return new SeriesCuts([], cuts);
+    return new DeletedIntervals([], cuts);
   }
 
   of(set: EncodedSeriesSet, series: number): readonly TimeSpan[] {

@@ -2,15 +2,15 @@
 import assert from "node:assert/strict";
 import test from "node:test";
 import type { BucketIndex } from "../../src/blocks/bucket-index.ts";
+import { DeletedIntervals } from "../../src/blocks/deletions/deleted-intervals.ts";
 import type { KnownDeletions } from "../../src/blocks/deletions/known-deletions.ts";
-import { SeriesCuts } from "../../src/blocks/deletions/series-cuts.ts";
 import { WithoutDeleted } from "../../src/blocks/deletions/without-deleted.ts";
-import { blocksView, deletionsView } from "../../src/blocks/views.ts";
+import { blocksStateDigest, deletionsStateDigest } from "../../src/blocks/state-digests.ts";
 import type { QueryService } from "../../src/query/service.ts";
 import { newQueryStats } from "../../src/query/stats.ts";
 import { QUERIER_CALLS } from "../../src/rpc/calls/querier.ts";
 import { STORE_GATEWAY_CALLS } from "../../src/rpc/calls/store-gateway.ts";
-import { UNKNOWN_VIEW } from "../../src/storage/queryable.ts";
+import { UNKNOWN_STATE } from "../../src/storage/queryable.ts";
 import { ulid } from "../blocks/bucket-fixture.ts";
 import { DAY_MS, HOUR_MS } from "../compactor/fixture.ts";
 import { indexed } from "../querier/blocks/fixture.ts";
@@ -24,11 +24,11 @@ const FIRST_DAY: BucketIndex = { ...EMPTY, blocks: [indexed(ulid(1), 0, 12 * HOU
 
 test("only splits with the frontend's views are cached [slow]", async (t) => {
   const cases: [string, BucketIndex, BucketIndex, string[], number][] = [
-    ["the same", FIRST_DAY, FIRST_DAY, [deletionsView("t", "")], 48],
+    ["the same", FIRST_DAY, FIRST_DAY, [deletionsStateDigest("t", "")], 48],
     ["a block that only the querier has", EMPTY, FIRST_DAY, [], 24],
     ["a block that only the frontend has", FIRST_DAY, EMPTY, [], 24],
-    ["other deletions", EMPTY, EMPTY, [deletionsView("t", "1")], 0],
-    ["an earlier release", EMPTY, EMPTY, [UNKNOWN_VIEW], 0],
+    ["other deletions", EMPTY, EMPTY, [deletionsStateDigest("t", "1")], 0],
+    ["an earlier release", EMPTY, EMPTY, [UNKNOWN_STATE], 0],
   ];
   for (const [name, ofFrontend, ofQuerier, views, cachedSteps] of cases) {
     const clock = new TestClock(10 * DAY_MS);
@@ -37,7 +37,8 @@ test("only splits with the frontend's views are cached [slow]", async (t) => {
     const query = fixture.querier.query.bind(fixture.querier);
     const reporting: QueryService["query"] = (tenant, request, signal, stats) => {
       const range = { minTimeMs: request.startMs, maxTimeMs: request.endMs };
-      for (const view of [blocksView(tenant, ofQuerier, range), ...views]) stats?.views.add(view);
+      for (const view of [blocksStateDigest(tenant, ofQuerier, range), ...views])
+        stats?.views.add(view);
       return query(tenant, request, signal, stats);
     };
     t.mock.method(fixture.querier, "query", reporting);
@@ -71,12 +72,12 @@ test("views cross the network", () => {
 });
 
 test("a querier reports the series deletions that it has applied", async () => {
-  const deletions = { of: async () => ({ cuts: new SeriesCuts([]), version: "1" }) };
+  const deletions = { of: async () => ({ cuts: new DeletedIntervals([]), version: "1" }) };
   const source = new WithoutDeleted(new MemoryIngester(), deletions as unknown as KnownDeletions);
   const views: string[] = [];
-  const request = { minTimeMs: 0, maxTimeMs: 1, reportView: (view: string) => views.push(view) };
+  const request = { minTimeMs: 0, maxTimeMs: 1, reportDigest: (view: string) => views.push(view) };
   const limits = { seriesMax: 0, chunksMax: 0, chunkBytesMax: 0 };
   await source.select("t", { ...request, matchers: [], limits });
   await source.series("t", { ...request, matcherSets: [], seriesMax: 0 });
-  assert.deepEqual(views, [deletionsView("t", "1"), deletionsView("t", "1")]);
+  assert.deepEqual(views, [deletionsStateDigest("t", "1"), deletionsStateDigest("t", "1")]);
 });

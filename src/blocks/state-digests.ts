@@ -1,13 +1,14 @@
 /**
- * A view is a short text that identifies a part of a tenant's state as one process knows it. Queriers report the views that a
- * result was computed from, and a frontend caches the result only if it has the same ones (docs/internals/read-path.md).
+ * A state digest is a short text that identifies a tenant's blocks or deletions as one process knows them. Queriers report the digests
+ * that a result was computed from, and a frontend caches the result only if it has the same ones (docs/internals/read-path.md). In RPC
+ * messages, and in the types that they are made from, the key is `views`.
  */
 import { hash } from "node:crypto";
 import { blockFacts, overlaps } from "./block-facts.ts";
 import type { BucketIndex } from "./bucket-index.ts";
 import type { ChosenRange } from "./choose-blocks.ts";
 
-export interface TenantView {
+export interface DigestedState {
   readonly index: BucketIndex;
   /** KnownState.version */
   readonly deletionsVersion: string;
@@ -39,21 +40,24 @@ export function blocksDigest(index: BucketIndex, range: ChosenRange): string {
   return digest;
 }
 
-export function blocksView(tenant: string, index: BucketIndex, range: ChosenRange): string {
+export function blocksStateDigest(tenant: string, index: BucketIndex, range: ChosenRange): string {
   return `${tenant} ${blocksDigest(index, range)} ${range.minTimeMs} ${range.maxTimeMs}`;
 }
 
-export function deletionsView(tenant: string, version: string): string {
+export function deletionsStateDigest(tenant: string, version: string): string {
   return `${tenant} ${digestOf(version)}`;
 }
 
-/** Whether this process has the view that another one reported. */
-export function isOwnView(view: string, tenants: ReadonlyMap<string, TenantView>): boolean {
-  const [tenant = "", , from, to] = view.split(" ");
+/** Whether this process has the state that another one reported. */
+export function isOwnState(digest: string, tenants: ReadonlyMap<string, DigestedState>): boolean {
+  const [tenant = "", , from, to] = digest.split(" ");
   const own = tenants.get(tenant);
   if (own === undefined) return false;
-  if (from === undefined) return view === deletionsView(tenant, own.deletionsVersion);
-  return view === blocksView(tenant, own.index, { minTimeMs: Number(from), maxTimeMs: Number(to) });
+  if (from === undefined) return digest === deletionsStateDigest(tenant, own.deletionsVersion);
+  return (
+    digest ===
+    blocksStateDigest(tenant, own.index, { minTimeMs: Number(from), maxTimeMs: Number(to) })
+  );
 }
 
 function digestOf(text: string): string {
