@@ -4,10 +4,9 @@ import { execFileSync } from "node:child_process";
 import { globSync, utimesSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { encodeDeletions } from "../src/blocks/deletions/series-deletions.ts";
 import { Cluster } from "./harness/cluster.ts";
 import { temporaryFolder } from "./harness/folder.ts";
-import { QUICK_COMPACTOR, untilAges } from "./harness/manual-site.ts";
+import { QUICK_DELETION, untilAges } from "./harness/manual-site.ts";
 import { Muninn } from "./harness/muninn.ts";
 import { pollUntil } from "./harness/poll.ts";
 import { commonFlags, KILLED_AT_MS } from "./upgrade/model.ts";
@@ -16,6 +15,22 @@ import { buildRelease, unlessHistory } from "./upgrade/release.ts";
 const TENANT = "team-a";
 const ADMIN = "/prometheus/api/v1/admin/tsdb";
 const WAIT_MS = 120_000;
+
+/** The three hours before the kill, finished a day after it. */
+const FINISHED = {
+  version: 1,
+  deletions: [
+    {
+      id: "01ARZ3NDEKTSV4RRFFQ69G5FAV",
+      selectors: ['{instance="2"}'],
+      min_time: 1706000400000,
+      max_time: 1706011200000,
+      requested_at: 1706097600000,
+    },
+  ],
+  last_requested_at: 1706097600000,
+  crc32c: "96fdbbe4",
+};
 
 // Releases 0.1.0 and 0.2.0 did not record which deletions a disk has seen.
 for (const [fixture, isApplied] of [
@@ -30,17 +45,8 @@ for (const [fixture, isApplied] of [
     execFileSync("tar", ["-xzf", archive, "-C", folder.path]);
     for (const path of globSync(join(folder.path, "wal/[0-9]*")))
       utimesSync(path, new Date(KILLED_AT_MS), new Date(KILLED_AT_MS));
-    const deletion = {
-      id: "01ARZ3NDEKTSV4RRFFQ69G5FAV",
-      selectors: ['{instance="2"}'],
-      minTimeMs: KILLED_AT_MS - 3 * 3_600_000,
-      maxTimeMs: KILLED_AT_MS,
-      requestedAtMs: KILLED_AT_MS + 86_400_000,
-    };
-    writeFileSync(
-      join(folder.path, `blocks/${TENANT}/series-deletions-finished.json`),
-      encodeDeletions({ deletions: [deletion], lastRequestedAtMs: deletion.requestedAtMs }),
-    );
+    const file = join(folder.path, `blocks/${TENANT}/series-deletions-finished.json`);
+    writeFileSync(file, JSON.stringify(FINISHED));
     const flags = [...(await commonFlags()), `-compactor.disabled-tenants=${TENANT}`];
     await using muninn = await Muninn.start({ dataDirectory: folder.path, flags });
     const query = `query=in_wal[3h]&time=${KILLED_AT_MS / 1000}`;
@@ -55,7 +61,7 @@ test("a deletion waits for an ingester of the previous release, and its backfill
   skip: unlessHistory(),
 }, async () => {
   const previous = await buildRelease();
-  const flags = [...QUICK_COMPACTOR, "-admin-api.enabled=true"];
+  const flags = QUICK_DELETION;
   const roles = { ingesters: 3, distributors: 1, queriers: 1, storeGateways: 1, compactors: 1 };
   await using cluster = await Cluster.start({ ...roles, flags });
   const old = cluster.node("ingester-1");
@@ -77,9 +83,9 @@ test("a deletion waits for an ingester of the previous release, and its backfill
   await distributor.deliver(TENANT, [series("wrong", 9), series("kept", 1)]);
   const post = { method: "POST", tenant: TENANT } as const;
   const { headers } = await querier.request(`${ADMIN}/delete_series?match[]={job="wrong"}`, post);
+  const id = String(headers["x-muninn-deletion-id"]);
   const finish = async (): Promise<number> =>
-    (await querier.request(`${ADMIN}/finish_deletion?id=${headers["x-muninn-deletion-id"]}`, post))
-      .status;
+    (await querier.request(`${ADMIN}/finish_deletion?id=${id}`, post)).status;
   assert.equal(await finish(), 202);
   await pollUntil("the compactor to name the ingester", WAIT_MS, async () => {
     assert.match((await compactor.request("/compactor/tenants")).body, /waits for ingester-1/);

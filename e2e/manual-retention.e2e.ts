@@ -1,12 +1,9 @@
 /** The commands and settings of docs/operate/retention.md. */
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
-import { NodeFileSystem } from "../src/sys/node-file-system.ts";
-import { writeBlock } from "../src/tsdb/block/block-writer.ts";
-import { seriesSource } from "../test/testkit/series-source.ts";
-import { columnsOf } from "../test/testkit/xor.ts";
 import { blocksOf } from "./harness/manual.ts";
-import { ManualSite, QUICK_COMPACTOR, untilAges } from "./harness/manual-site.ts";
+import { ManualSite, QUICK_COMPACTOR, QUICK_DELETION, untilAges } from "./harness/manual-site.ts";
+import { Muninn } from "./harness/muninn.ts";
 import { pollUntil } from "./harness/poll.ts";
 
 const WAIT_MS = 120_000;
@@ -76,38 +73,27 @@ describe("retention and deletion", { concurrency: 2 }, () => {
   test("a wrong stretch is replaced, and no correction is accepted before that is possible", async () => {
     const [remove, finish, load] = blocksOf("operate/retention.md", "Replace wrong samples");
     await using site = await ManualSite.create();
-    const flags = ["-admin-api.enabled=true", "-compactor.block-upload-enabled=true"];
-    await using muninn = await site.start([...QUICK_COMPACTOR, ...flags]);
+    await using muninn = await site.start([
+      ...QUICK_DELETION,
+      "-compactor.block-upload-enabled=true",
+    ]);
     const labels = { __name__: "m", job: "meter" };
     const fromMs = Date.now() - 600_000;
     const samplesOf = (values: number[]) =>
       values.map((value, at) => ({ timestampMs: fromMs + at * 1000, value }));
     await muninn.deliver("team-a", [{ labels, samples: samplesOf([9, 8, 1]) }]);
-    const ulid = "01KD0000000000000000000000";
-    const chunks = [
-      {
-        columns: columnsOf([
-          [fromMs, 3],
-          [fromMs + 1000, 2],
-        ]),
-      },
-    ];
-    await writeBlock(
-      new NodeFileSystem(),
-      site.at(`corrected/${ulid}`),
-      seriesSource([{ labels, chunks }]),
-      {
-        ...{ ulid, minTimeMs: fromMs, maxTimeMs: fromMs + 1001 },
-        compaction: { level: 1, sources: [ulid] },
-      },
-    );
+    {
+      await using source = await Muninn.start({ dataDirectory: site.at("source") });
+      await source.deliver("team-a", [{ labels, samples: samplesOf([3, 2]) }]);
+      await source.flush();
+    }
     const printed = await site.run(remove, {
       "2026-03-02T08:00:00Z": new Date(fromMs).toJSON(),
       "2026-03-02T09:00:00Z": new Date(fromMs + 1000).toJSON(),
     });
     const [id = ""] = /\w{26}/.exec(printed) ?? assert.fail(printed);
     await untilAges(muninn, [1]);
-    const importing = () => site.run(load, { "./corrected": site.at("corrected") });
+    const importing = () => site.run(load, { "./corrected": site.at("source/blocks/team-a") });
     const refusal = new RegExp(`series deletion ${id} is still active.* at the earliest`);
     await assert.rejects(importing(), refusal);
     await assert.rejects(

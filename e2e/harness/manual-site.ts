@@ -19,6 +19,14 @@ export const QUICK_COMPACTOR = [
   "-runtime-config.reload-period=200ms",
 ];
 
+/** A compactor deletes nothing until it has run for the deletion delay, or for ten minutes. */
+export const QUICK_DELETION = [
+  ...QUICK_COMPACTOR,
+  "-compactor.deletion-delay=2s",
+  "-blocks-storage.tsdb.ship-interval=500ms",
+  "-admin-api.enabled=true",
+];
+
 export class ManualSite implements AsyncDisposable {
   readonly data: string;
   readonly environment: Record<string, string>;

@@ -20,6 +20,11 @@ export const compactorModules: readonly Module<Parts>[] = [
     membership("compactor", rings.shardingMember("compactor"), context, rpc),
   ),
 
+  module("deletionConfirmations", ["bucket", "rings", "rpc", "ingester?"], ({ machine }, parts) => {
+    const { awaited, close } = deletionConfirmations(parts, machine.clock);
+    return { part: awaited, stop: close };
+  }),
+
   module(
     "compactor",
     [
@@ -34,15 +39,13 @@ export const compactorModules: readonly Module<Parts>[] = [
       "compactorRing",
       "deletedTenants",
       "bucketIndexes?",
-      "rpc",
-      "ingester?",
+      "deletionConfirmations",
     ],
     ({ config, machine, registry }, parts) => {
       const { limits, bucket, http, cluster, rings, deletedTenants, bucketIndexes } = parts;
       const id = instanceId("compactor", config, machine.hostName);
       const shardSizeOf = (tenant: string): number =>
         limits.forTenant(tenant).compactorTenantShardSize;
-      const confirmations = deletionConfirmations(parts, machine.clock);
       const part = new CompactorComponent(compactorOptions(config), {
         ...machine,
         files: machine.fileSystem,
@@ -51,7 +54,7 @@ export const compactorModules: readonly Module<Parts>[] = [
         limits,
         deletedTenants,
         indexes: bucketIndexes,
-        awaitedIngesters: confirmations.awaited,
+        awaitedIngesters: parts.deletionConfirmations,
         oldMembers: () => [
           ...membersLacking(rings.all, "lossless"),
           ...(cluster.gossip ? processesWithoutLossless(others(cluster.gossip)) : []),
@@ -74,7 +77,7 @@ export const compactorModules: readonly Module<Parts>[] = [
       return {
         part,
         start: () => part.start(),
-        stop: () => part.stop().finally(confirmations.close),
+        stop: () => part.stop(),
         discard: () => part.stop(),
       };
     },

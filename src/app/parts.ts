@@ -7,6 +7,7 @@ import type { DeletedTenants } from "../blocks/deleted-tenants.ts";
 import type { KnownDeletions } from "../blocks/deletions/known-deletions.ts";
 import type { Cluster } from "../cluster/cluster.ts";
 import type { Rings } from "../cluster/rings.ts";
+import type { CompactorDependencies } from "../compactor/compactor.ts";
 import type { CompactorComponent } from "../compactor/component.ts";
 import type { Overrides } from "../config/overrides.ts";
 import type { Distributor } from "../distributor/distributor.ts";
@@ -89,6 +90,7 @@ export interface Parts {
   readonly bucketGate: BucketGate;
   readonly deletions: KnownDeletions;
   readonly compactorRing: RingMember;
+  readonly deletionConfirmations: CompactorDependencies["awaitedIngesters"];
   readonly compactor: CompactorComponent;
   readonly querierRing: RingMember;
   /** What clients of this process ask and have asked. */

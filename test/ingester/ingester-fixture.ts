@@ -41,7 +41,7 @@ export interface FixtureOptions {
     Pick<
       IngesterDependencies,
       | "deletedTenants"
-    | "trust"
+      | "trust"
       | "perMetric"
       | "wasmInstancesMax"
       | "spareMemory"

@@ -48,6 +48,8 @@ export interface ProcessOptions {
   readonly aheadMs: number;
   /** Its readers have an index each. */
   readonly mayLag: boolean;
+  /** These processes do not gossip, so a compactor reaches the server's ingester through this. */
+  readonly awaitedIngesters: Parts["deletionConfirmations"];
 }
 
 export class Process {
@@ -73,9 +75,11 @@ export class Process {
     this.#newHttp = () => new HttpServer(httpOptions(config), { ...machine, registry });
     const http = { routes: (register: () => void) => this.#routes.push(register) };
     const build = () => ({ part: http as unknown as HttpServer });
-    const ordered = inOrderOfNeed(MODULES, WANTED[options.role]).map((module) =>
-      module.name === "http" ? { ...module, build } : this.#withOwnIndex(module),
-    );
+    const ordered = inOrderOfNeed(MODULES, WANTED[options.role]).map((module) => {
+      if (module.name === "deletionConfirmations")
+        return { ...module, build: () => ({ part: options.awaitedIngesters }) };
+      return module.name === "http" ? { ...module, build } : this.#withOwnIndex(module);
+    });
     const overview = {
       services: () => [],
       readiness: () => ({ isReady: true, reasons: [] }),

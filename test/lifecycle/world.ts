@@ -1,4 +1,5 @@
 /** A server (ingester, store-gateway, querier, frontend) and two compactors that each own everything, on one bucket, and the model. */
+import { deletionConfirmations } from "../../src/app/deletion-confirmations.ts";
 import type { Logger } from "../../src/base/logger.ts";
 import { SeededRandom } from "../../src/base/random.ts";
 import { MemoryFileSystem } from "../testkit/memory-file-system.ts";
@@ -161,6 +162,8 @@ export class World {
       hasEnabledList: this.life.hasEnabledList ?? false,
       aheadMs: old?.clock.aheadMs ?? 0,
       mayLag: this.life.steps.some((step) => step.do === "lag"),
+      awaitedIngesters: (...call) =>
+        deletionConfirmations(this.server.parts, this.server.clock).awaited(...call),
     });
     await process.start(settings);
     return process;

@@ -110,7 +110,7 @@ const REPAIR: Example[] = [
   [
     "page",
     ["t", { sinceMs: 1, minTimeMs: 2, maxTimeMs: 3, keyRanges: [4, 5], seriesMax: 6, cursor }],
-    { set: SET, scannedSeries: 1, createdAtMs: 2, isShipped: true, next: cursor },
+    { set: SET, scannedSeries: 1, createdAtMs: 2, next: cursor },
   ],
   [
     "exemplarPage",

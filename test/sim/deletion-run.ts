@@ -13,7 +13,7 @@ import {
 import { restartSafety } from "../../src/replication/restart-safety.ts";
 import type { Queryable } from "../../src/storage/queryable.ts";
 import { oneThread } from "../lifecycle/one-thread.ts";
-import { MemoryFileSystem } from "../testkit/memory-file-system.ts";
+import type { MemoryFileSystem } from "../testkit/memory-file-system.ts";
 import { readSeriesSet } from "../testkit/read-series-set.ts";
 import { Dice } from "./dice.ts";
 import type { Fault, RunPlan } from "./plan.ts";
@@ -236,15 +236,15 @@ class DeletionRun {
   /** The start writes to the WAL, so the time of the snapshot holds only for it. */
   async #startOnce(node: SimNode): Promise<void> {
     await this.cluster.start(node);
-    node.disk.stat = MemoryFileSystem.prototype.stat;
+    Reflect.deleteProperty(node.disk, "stat");
   }
 
-  async #push(push: Push, isDeleted = (_: Push["samples"][number]) => false): Promise<void> {
+  async #push(push: Push, isDeleted?: (sample: Push["samples"][number]) => boolean): Promise<void> {
     const { distributor } = this.cluster.up("distributor")[0]!.process!;
     const isStored = async () => (await distributor!.push(TENANT, push.body)).status === 200;
     if (!(await this.#until("a push was never accepted", isStored))) return;
     for (const one of push.samples) {
-      if (isDeleted(one)) this.#deleted.add(`${labelKey(one.series)} ${one.timeMs}`);
+      if (isDeleted?.(one)) this.#deleted.add(`${labelKey(one.series)} ${one.timeMs}`);
       else this.#kept.acknowledge(one.series, one.timeMs, this.cluster.clock.monotonicMs());
     }
   }

@@ -101,7 +101,7 @@ export async function finishDeletions(
     all.filter(({ id }) => !ids.has(id));
   await changeList(bucket, finishedFile(tenant), (all) => {
     let bytes = 0;
-    const added = finished.map(({ isFinal: _, ...one }) => ({ ...one, requestedAtMs: nowMs }));
+    const added = finished.map((one) => ({ ...one, requestedAtMs: nowMs, isFinal: false }));
     return [...added, ...others(all)].filter((one) => {
       bytes += Buffer.byteLength(JSON.stringify(one));
       return bytes <= FINISHED_MAX_BYTES;

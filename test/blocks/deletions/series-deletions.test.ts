@@ -64,7 +64,7 @@ test("no damaged byte goes unseen", () => {
   );
 });
 
-test("policy that nobody could read again for their size are refused [slow]", async () => {
+test("requests that nobody could read again for their size are refused [slow]", async () => {
   const bucket = new MemoryBucket();
   await changeDeletions(bucket, "t", () => [DELETION]);
   const large = [DELETION].map((deletion) => ({ ...deletion, selectors: ["x".repeat(2 ** 24)] }));
