@@ -26,6 +26,7 @@ import { withResults } from "./performance-page.ts";
 import { machineCpuSeconds, ownCpuSeconds } from "./process-usage.ts";
 import { auth } from "./programs/auth.ts";
 import { blocks } from "./programs/blocks.ts";
+import { capacity } from "./programs/capacity.ts";
 import { cardinalityPage, usageTracking } from "./programs/cardinality.ts";
 import { clusterSize } from "./programs/cluster-size.ts";
 import { compaction } from "./programs/compaction.ts";
@@ -84,6 +85,7 @@ const PROGRAMS = [
   memory,
   idleTenants,
   smallDay,
+  capacity,
   tightCuts,
   pushBodies,
   outage,
