@@ -21,6 +21,7 @@ import { tombstonesId } from "../blocks/bucket-tombstones.ts";
 import { isUlid } from "../blocks/layout.ts";
 import { withoutOwnLabels } from "../blocks/own-labels.ts";
 import type { Bucket } from "../objstore/bucket.ts";
+import { GUEST_PLACES } from "../query/queue.ts";
 import type {
   BlockFailure,
   BlocksResponse,
@@ -96,6 +97,7 @@ export class StoreGateway implements StoreGatewayClient {
     this.#turns = deps.turns ?? new Turns(deps.clock);
     this.#gate = new QueryGate({
       concurrentMax: options.concurrentMax,
+      guestPlaces: GUEST_PLACES,
       waitingPerTenantMax: WAITING_MAX,
       waitingMax: WAITING_MAX,
     });

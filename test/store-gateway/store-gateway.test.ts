@@ -244,7 +244,7 @@ test("a bucket that is down is an error, not an answer without its blocks", asyn
   await assert.rejects(gateway.select("t", request), /down/);
 });
 
-test("a request waits for its turn, but not for long", async () => {
+test("a request waits for its turn, but not for long, and not behind another tenant", async () => {
   const { gateway, bucket, clock } = newGateway({ concurrentMax: 1 });
   await putBlock(bucket, FIRST, fixtures(2));
   const { promise, resolve } = Promise.withResolvers<void>();
@@ -252,8 +252,10 @@ test("a request waits for its turn, but not for long", async () => {
   const request = { ...EVERYTHING, matchers: UP, blocks: [FIRST.ulid] };
   const first = gateway.select("t", request);
   const second = assert.rejects(gateway.select("t", request), { code: "store-gateway-overloaded" });
+  const other = gateway.select("other", request);
   await clock.advance(5_000);
   await second;
   resolve();
+  assert.deepEqual((await other).failures, []);
   assert.deepEqual((await first).blocks, [FIRST.ulid]);
 });
