@@ -93,7 +93,10 @@ export class Distributor {
   readonly #batcher: PushBatcher;
   readonly #haDedup: HaDedup;
   readonly #rateLimits: RateLimits;
-  readonly #tenants = new Tenants();
+  readonly #tenants = new Tenants((tenant) => {
+    this.#decoder.kernel.forgetTenant(tenant);
+    this.#metrics.forgetTenant(tenant);
+  });
   readonly #inflight: Inflight;
   readonly #ingestionRate = new EwmaRate();
   #ticker: Timer | undefined;
@@ -249,6 +252,9 @@ export class Distributor {
       }
       stored = { rejected, extras: NO_EXTRAS };
       countRejected(state.counts, rejected);
+      if (intake.samples > rejected.reduce((sum, { count }) => sum + count, 0)) {
+        this.#tenants.noteStored(intake.tenant);
+      }
       if (intake.extras !== undefined) {
         stored = { rejected, extras: await storeExtras(this.#deps.extras, intake, intake.extras) };
         countExtras(state.counts, stored.extras);
@@ -320,7 +326,10 @@ export class Distributor {
     if (newestMs !== undefined) {
       state.senderClock.observe(newestMs - clock.nowMs(), clock.monotonicMs());
     }
-    this.#metrics.observeRequest(tenant, samples + histograms, exemplars, decodedBytes);
+    // Nothing would remove the series of a tenant that was dropped while its push waited.
+    if (this.#tenants.all.has(tenant)) {
+      this.#metrics.observeRequest(tenant, samples + histograms, exemplars, decodedBytes);
+    }
     if (unknownToTable > 0) this.#metrics.seriesChecked.inc(unknownToTable);
   }
 
@@ -385,10 +394,7 @@ export class Distributor {
 
   #cleanUp(): void {
     const nowMs = this.#deps.clock.monotonicMs();
-    for (const tenant of this.#tenants.dropIdle(nowMs, this.#options.tenantIdleMs)) {
-      this.#decoder.kernel.forgetTenant(tenant);
-      this.#metrics.forgetTenant(tenant);
-    }
+    this.#tenants.dropIdle(nowMs, this.#options.tenantIdleMs);
     this.#haDedup.cleanUp(this.#tenants);
     this.#decoder.trim();
   }

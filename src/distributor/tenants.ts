@@ -16,9 +16,19 @@ export interface TenantState {
   lastSeenMs: number;
 }
 
+/** Of tenants of which no sample was stored: a rejected push may have any name. */
+export const UNSTORED_TENANTS_MAX = 1000;
+
 /** Tenants by name. Those that fall silent are dropped, so that the map and the metrics stay as small as the present. */
 export class Tenants {
   readonly #byName = new Map<string, TenantState>();
+  /** The oldest first. */
+  readonly #unstored = new Set<string>();
+  readonly #onDrop: (name: string) => void;
+
+  constructor(onDrop: (name: string) => void) {
+    this.#onDrop = onDrop;
+  }
 
   get all(): ReadonlyMap<string, TenantState> {
     return this.#byName;
@@ -37,15 +47,27 @@ export class Tenants {
         lastSeenMs: nowMs,
       };
       this.#byName.set(name, state);
+      const [oldest = name] = this.#unstored.add(name);
+      if (this.#unstored.size > UNSTORED_TENANTS_MAX) this.#drop(oldest);
     }
     state.lastSeenMs = nowMs;
     return state;
   }
 
-  /** Drops those that were silent for longer than `idleMs`; answers their names. */
-  dropIdle(nowMs: number, idleMs: number): string[] {
-    const idle = [...this.#byName].filter(([, state]) => nowMs - state.lastSeenMs > idleMs);
-    for (const [name] of idle) this.#byName.delete(name);
-    return idle.map(([name]) => name);
+  noteStored(name: string): void {
+    this.#unstored.delete(name);
+  }
+
+  /** Drops those that were silent for longer than `idleMs`. */
+  dropIdle(nowMs: number, idleMs: number): void {
+    for (const [name, { lastSeenMs }] of this.#byName) {
+      if (nowMs - lastSeenMs > idleMs) this.#drop(name);
+    }
+  }
+
+  #drop(name: string): void {
+    this.#byName.delete(name);
+    this.#unstored.delete(name);
+    this.#onDrop(name);
   }
 }

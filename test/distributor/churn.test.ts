@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { UNSTORED_TENANTS_MAX } from "../../src/distributor/tenants.ts";
 import { namedSeries, writeBody } from "../testkit/remote-write.ts";
 import { newFixture } from "./fixture.ts";
 
@@ -40,4 +41,17 @@ test("an HA replica that gets a new name with each rollout is never refused", as
     await clock.advance(5 * 60_000);
   }
   distributor.stop();
+});
+
+test("rejected pushes of ever new tenants leave a bounded state, and displace no tenant with samples", async () => {
+  const { distributor, clock, registry } = newFixture({});
+  const body = writeBody(namedSeries("m", {}, [[clock.nowMs(), 1]]));
+  assert.equal((await distributor.push("steady", body)).status, 200);
+  const invalid = writeBody(namedSeries("m", {}, [[clock.nowMs() + 86_400_000, 1]]));
+  for (let i = 0; i < UNSTORED_TENANTS_MAX + 200; i++) {
+    assert.equal((await distributor.push(`t${i}`, invalid)).status, 400);
+  }
+  const users = new Set((await registry.metrics()).match(/user=".*?"/g));
+  assert.equal(users.size, UNSTORED_TENANTS_MAX + 1);
+  assert.equal(distributor.status().tenants.get("steady")?.counts.samplesReceived, 1);
 });
