@@ -50,6 +50,7 @@ async function run({ table, scale, seed = 1 }: BenchContext, limitMib: number): 
     await assertAllStored(target, abusers.acknowledged);
   } catch (error) {
     failed.abort();
+    console.log(await memoryAccount(server));
     await sleep(EXIT_NOTICED_MS);
     console.log(server.output.slice(-OUTPUT_SHOWN), "\nthe server's exit:", server.exit);
     throw error;
@@ -66,6 +67,11 @@ async function run({ table, scale, seed = 1 }: BenchContext, limitMib: number): 
   add("series", "Series that the abusive tenants stored", "thousands", series / 1000);
   add("push", "The good tenant's slowest push", "ms", good.slowestPushMs);
   add("query", "The good tenant's slowest query", "ms", good.slowestQueryMs);
+}
+
+async function memoryAccount(server: Server): Promise<string> {
+  const metrics = await fetch(`${server.url}/metrics`).then((response) => response.text(), String);
+  return metrics.match(/^muninn_memory_bytes.*/gm)?.join("\n") ?? "no account of memory";
 }
 
 /** The seed decides what happens in which order; the timing is the machine's. */
