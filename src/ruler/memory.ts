@@ -6,8 +6,12 @@ import type { RuleGroup } from "./rules/types.ts";
 
 type Owner = "alerts" | "rule-groups";
 
-/** Of the capacity: what each owner may hold even if series have taken the rest. Rules matter most in such an incident. */
+/** Of the capacity: what each owner may hold beyond its tenants' room. Rules matter most when series have taken that. */
 const ASSURED_SHARE = 0.08;
+/** Of the capacity: what those additions leave for the series of small tenants. */
+const SERIES_SHARE = 0.025;
+/** Of the capacity: what each owner may hold even if nothing is free. */
+const OVERDRAFT_SHARE = 0.005;
 /** Of the capacity: what a small addition leaves free for other tenants. */
 const KEPT_SHARE = 0.05;
 const SMALL_BYTES = 256 * 1024;
@@ -66,10 +70,10 @@ export function hasRoom(
   tenant: string,
   bytes: number,
 ): boolean {
-  return (
-    bytes <= memory.roomFor(tenant) ||
-    memory.bytesOf(owner) + bytes <= ASSURED_SHARE * memory.capacityBytes
-  );
+  if (bytes <= memory.roomFor(tenant)) return true;
+  const leavesRoom = memory.roomFor() - bytes >= SERIES_SHARE * memory.capacityBytes;
+  const share = leavesRoom ? ASSURED_SHARE : OVERDRAFT_SHARE;
+  return memory.bytesOf(owner) + bytes <= share * memory.capacityBytes;
 }
 
 export const FEWER_GROUPS = "delete some of the tenant's rule groups";

@@ -3,6 +3,7 @@ import { test } from "node:test";
 import { jsonParts } from "../../src/base/json-parts.ts";
 import { ProcessMemory } from "../../src/base/process-memory.ts";
 import { finish } from "../../src/base/work.ts";
+import { Claim } from "../../src/ruler/memory.ts";
 import { BucketRules } from "../../src/ruler/store/bucket-rules.ts";
 import { decodeAlertState, encodeAlertState } from "../../src/ruler/store/state-format.ts";
 import { groupOf, sample, World } from "./fixture.ts";
@@ -65,6 +66,18 @@ test("a tenant whose series fill the memory keeps its ordinary rules", async () 
   await world.start("a", { memory });
   await world.until(11);
   assert.equal((await rulesOf(world))[0]?.alerts?.length, 100);
+});
+
+test("rules leave a small tenant's series room when large heads have filled the memory", () => {
+  const memory = new ProcessMemory(512 * MIB);
+  memory.hold("heads", "large").set(0.96 * memory.capacityBytes);
+  memory.hold("heads", "small").set(MIB);
+  for (const owner of ["alerts", "rule-groups"] as const) {
+    const claim = new Claim(memory, owner, "large");
+    while (claim.tryAdd(10_000));
+    assert.ok(claim.bytes > MIB);
+  }
+  assert.ok(memory.roomFor("small") > MIB);
 });
 
 test("stored alerts that do not fit a smaller process are not loaded", async () => {
