@@ -2,7 +2,6 @@
  * Abusive tenants, flushes and restarts in a seeded order, under a memory limit and with default settings. The run fails if the server
  * is killed, loses an acknowledged sample, or fails a request of the one tenant that behaves. Needs root.
  */
-import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Random, SeededRandom } from "../../src/base/random.ts";
 import { LIFTED_LIMITS, MUNINN } from "../servers/kinds.ts";
@@ -122,8 +121,11 @@ class Soak {
   async #do(operation: (typeof OPERATIONS)[number], delayMs: number): Promise<void> {
     this.#announce(operation);
     if (operation === "stop" || operation === "kill") return await this.#target.restart(operation);
-    const { status, text } = await this.#target.call({ path: "/ingester/flush", body: "" });
-    assert.equal(status, 204, `a flush got ${status}: ${text}`);
+    // With thousands of tenants it outlasts the next restart, so nobody waits for it.
+    void this.#target.open({ path: "/ingester/flush", body: "" }).then(
+      ({ statusCode }) => console.log(`a flush ended with ${statusCode}`),
+      () => undefined,
+    );
     if (operation === "flush") return;
     await sleep(delayMs, undefined, { signal: this.#failed });
     await this.#target.restart("kill");
