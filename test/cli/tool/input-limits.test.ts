@@ -42,7 +42,14 @@ test("a rules test that would run on is refused before it begins", async () => {
 
 test("an import refuses a meta.json of 50 MB", async () => {
   const meta = `{"compaction":{"sources":[${"1,".repeat(25_000_000)}1]}}`;
-  const { status, text } = await run("meta.json", meta, "import", "--dry-run", "--work-dir=/w", "/r");
+  const { status, text } = await run(
+    "meta.json",
+    meta,
+    "import",
+    "--dry-run",
+    "--work-dir=/w",
+    "/r",
+  );
   assert.notEqual(status, 0);
   assert.match(text, /meta\.json is larger than 16777216 bytes/);
 });
