@@ -174,7 +174,7 @@ export class Ingester implements LocalIngester {
     );
     this.#maintenance = maintenance;
     this.#memory.start(async (tenant, keepSinceMs) => {
-      await maintenance.cutEarly(tenant, keepSinceMs);
+      await maintenance.cutAll(tenant, keepSinceMs);
       this.#countSeries();
     });
     await this.#shipping?.deletions.start((name) => maintenance.flush(name));
@@ -199,8 +199,7 @@ export class Ingester implements LocalIngester {
     const wasRunning = this.#state === "running";
     this.#state = "stopping";
     for (const timer of this.#timers) timer.cancel();
-    await this.#memory.stop();
-    await this.#maintenance?.finished();
+    await Promise.all([this.#maintenance?.interrupt(), this.#memory.stop()]);
     if (flush && wasRunning) await this.#flushAtLast();
     await this.#shipping?.stop();
     await this.#maintenance?.removeDeleted();

@@ -1,5 +1,6 @@
 import { maxOf } from "../base/arrays.ts";
 import type { Clock } from "../base/clock.ts";
+import { OpError } from "../base/errors.ts";
 import type { Logger } from "../base/logger.ts";
 import { Serial } from "../base/serial.ts";
 import { pause } from "../base/turns.ts";
@@ -53,9 +54,11 @@ export class Maintenance {
   readonly #checkpoint: Checkpoint;
   /** Until when a tenant's head was cut last; unknown after a restart. */
   readonly #cutUntilMs = new WeakMap<Tenant, number>();
+  /** Taken for one tenant at a time, so that an early cut does not wait for thousands of others. */
   readonly #serial = new Serial();
   readonly #runs = new Serial();
   #removingDeleted: Promise<void> | undefined;
+  #interruptions = 0;
   /** Since the last checkpoint. */
   #removed = { closed: 0, deleted: 0 };
 
@@ -74,39 +77,46 @@ export class Maintenance {
     this.#checkpoint = work.checkpoint;
   }
 
-  /** Resolves when no run is under way. */
-  async finished(): Promise<void> {
+  /** Ends the runs and flushes that are under way after their present tenant. */
+  async interrupt(): Promise<void> {
+    this.#interruptions++;
     await this.#runs.idle;
     await this.#serial.idle;
   }
 
   async run(): Promise<void> {
+    const interruptions = this.#interruptions;
     await this.#runs.run(async () => {
       // Not in `#serial`: a push may wait for a cut, and must not wait for the bucket.
       const expired = new Map<Tenant, Expiry[]>();
       for (const tenant of this.#tenants.allLive())
         expired.set(tenant, await this.#expired(tenant));
-      await this.#serial.run(() => this.#runAll(expired));
+      for (const tenant of [...this.#tenants.all()]) {
+        await this.#serial.run(() => this.#maintain(tenant, expired.get(tenant) ?? []));
+        if (interruptions !== this.#interruptions) return;
+      }
+      await this.#serial.run(() => this.#checkpointIfDue());
     });
   }
 
   /** Cuts all that the heads have, of one tenant or (undefined) of all. Rejects with the first failure, when all were tried. */
   async flush(name?: string): Promise<void> {
-    await this.#serial.run(async () => {
-      const failures: unknown[] = [];
-      for (const tenant of this.#tenants.allLive()) {
-        if (name !== undefined && tenant.name !== name) continue;
-        await this.#cutter.cut(tenant, Number.POSITIVE_INFINITY).catch((err: unknown) => {
-          this.#deps.logger.error({ err, user: tenant.name }, "head compaction failed");
-          failures.push(err);
-        });
-      }
-      if (failures.length > 0) throw failures[0];
-    });
+    const interruptions = this.#interruptions;
+    const failures: unknown[] = [];
+    for (const tenant of [...this.#tenants.allLive()]) {
+      if (name !== undefined && tenant.name !== name) continue;
+      if (interruptions !== this.#interruptions)
+        throw new OpError("stopping", "the ingester stopped before the flush had ended");
+      await this.cutAll(tenant).catch((err: unknown) => {
+        this.#deps.logger.error({ err, user: tenant.name }, "head compaction failed");
+        failures.push(err);
+      });
+    }
+    if (failures.length > 0) throw failures[0];
   }
 
-  /** See memory-admission.ts. */
-  async cutEarly(tenant: Tenant, keepSinceMs: number): Promise<void> {
+  /** `keepSinceMs`: see memory-admission.ts. */
+  async cutAll(tenant: Tenant, keepSinceMs?: number): Promise<void> {
     await this.#serial.run(async () => {
       if (this.#tenants.getLive(tenant.name) !== tenant) return;
       await this.#cutter.cut(tenant, Number.POSITIVE_INFINITY, keepSinceMs);
@@ -176,18 +186,19 @@ export class Maintenance {
     await this.#tenants.closeEmpty(tenant.name, "failed-push");
   }
 
-  async #runAll(expired: ReadonlyMap<Tenant, readonly Expiry[]>): Promise<void> {
+  async #maintain(tenant: Tenant, expired: readonly Expiry[]): Promise<void> {
+    if (this.#tenants.getLive(tenant.name) !== tenant) return;
+    await this.#try("head compaction", undefined, () => this.#cut(tenant));
+    await this.#try("removing old blocks", undefined, async () => {
+      for (const { ulid, why } of expired) await tenant.blocks.drop(ulid, why);
+    });
+    await this.#try("closing idle chunks", undefined, () => this.#closeIdleChunks(tenant));
+    await this.#try("closing an idle tenant", undefined, () => this.#closeIfIdle(tenant));
+    await this.#countActive(tenant);
+  }
+
+  async #checkpointIfDue(): Promise<void> {
     const { metrics } = this.#deps;
-    for (const tenant of [...this.#tenants.all()]) {
-      if (this.#tenants.getLive(tenant.name) !== tenant) continue;
-      await this.#try("head compaction", undefined, () => this.#cut(tenant));
-      await this.#try("removing old blocks", undefined, async () => {
-        for (const { ulid, why } of expired.get(tenant) ?? []) await tenant.blocks.drop(ulid, why);
-      });
-      await this.#try("closing idle chunks", undefined, () => this.#closeIdleChunks(tenant));
-      await this.#try("closing an idle tenant", undefined, () => this.#closeIfIdle(tenant));
-      await this.#countActive(tenant);
-    }
     await this.#try("writing a checkpoint", metrics.checkpointCreationsFailed, async () => {
       const { closed, deleted } = this.#removed;
       const mustPurge = deleted > 0 || closed >= CLOSED_TENANTS_LOGGED_MAX;

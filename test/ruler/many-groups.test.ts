@@ -23,9 +23,9 @@ async function costOf(count: number): Promise<number> {
   );
   let cost = 0;
   const { bucket } = world;
-  const [get, attributes, list] = [bucket.get, bucket.attributes, bucket.list].map((method) =>
-    method.bind(bucket),
-  ) as [typeof bucket.get, typeof bucket.attributes, typeof bucket.list];
+  const get = bucket.get.bind(bucket);
+  const attributes = bucket.attributes.bind(bucket);
+  const list = bucket.list.bind(bucket);
   bucket.get = (key, sizeMaxBytes) => get(key, sizeMaxBytes).finally(() => cost++);
   bucket.attributes = (key) => attributes(key).finally(() => cost++);
   bucket.list = async function* (prefix, options) {
