@@ -29,8 +29,10 @@ const RESTING_MS = 3 * 60_000;
 const PASS_PERIOD_MS = 10_000;
 /** For this long, a pass that found nothing makes refusals final. */
 const PASS_VALID_MS = 3 * PASS_PERIOD_MS;
-/** A sender's other series wait no longer for a cut. */
-const RETRIES_MS_MAX = 60_000;
+/** A sender's other series wait no longer for a cut. One that frees much is sure to make room, and a large head takes minutes. */
+const RETRIES_MS_MAX = { little: 60_000, much: 10 * 60_000 };
+/** Of the capacity. It is more than the samples of a head that stays full can take. */
+const MUCH_SHARE = 1 / 16;
 /** Of the capacity: with less room a tenant is short, and a pass ends when it has freed four times as much. */
 const SHORT_SHARE = 1 / 32;
 /** A block has its own cost in memory, so a cut must gain this much, and a share of the head. Samples come back soon, so theirs is larger. */
@@ -55,6 +57,8 @@ export class MemoryAdmission {
   #pass: Promise<void> | undefined;
   #passEndMs = -Infinity;
   #cuttingSinceMs: number | undefined;
+  /** What the cuts of this pass are expected to free. */
+  #gainBytes = 0;
 
   constructor(deps: MemoryAdmissionDependencies, tenants: Tenants, turns: Turns) {
     this.#deps = deps;
@@ -137,10 +141,11 @@ export class MemoryAdmission {
   rejected({ name }: Tenant, refusal: Refusal, hasCreated: boolean): RejectedSamples {
     const memory = this.#memory;
     const nowMs = this.#deps.clock.monotonicMs();
+    const gain = this.#gainBytes >= MUCH_SHARE * memory.capacityBytes ? "much" : "little";
     const mayFree =
       this.#cuttingSinceMs === undefined
         ? nowMs - this.#passEndMs > PASS_VALID_MS
-        : nowMs - this.#cuttingSinceMs < RETRIES_MS_MAX;
+        : nowMs - this.#cuttingSinceMs < RETRIES_MS_MAX[gain];
     const isFinal = !mayFree && !hasCreated && memory.roomFor(name) <= memory.unusedBytes;
     this.#isWanted = true;
     this.tick();
@@ -162,6 +167,7 @@ export class MemoryAdmission {
       .finally(() => {
         this.#pass = undefined;
         this.#cuttingSinceMs = undefined;
+        this.#gainBytes = 0;
         this.#passEndMs = clock.monotonicMs();
       });
   }
@@ -199,6 +205,7 @@ export class MemoryAdmission {
       gains(restingBytes, GAIN_SHARE_MIN);
     if (!isWorthIt || this.#cutEarly === undefined) return;
     this.#cuttingSinceMs ??= clock.monotonicMs();
+    this.#gainBytes += Math.max(headBytes - floorBytes, restingBytes);
     metrics.earlyCompactions.inc();
     await this.#cutEarly(tenant, keepSinceMs);
     if (this.#accounts.get(user) === account) account.enterEmptied(tenant, headBytes);

@@ -1,7 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ProcessMemory } from "../../src/base/process-memory.ts";
+import { SpareMemory } from "../../src/base/spare-memory.ts";
+import type { WriteCut } from "../../src/ingester/block-cutter.ts";
 import type { RejectedSamples } from "../../src/rpc/ingester.ts";
+import { cutHere } from "../testkit/cut-here.ts";
+import { MemoryFileSystem } from "../testkit/memory-file-system.ts";
 import { type FixtureOptions, IngesterFixture } from "./ingester-fixture.ts";
 
 const MIB = 2 ** 20;
@@ -10,7 +14,7 @@ const BATCH = 1000;
 /** 64 of its 80 MiB are kept for cuts. */
 async function start(options: FixtureOptions = {}) {
   const memory = new ProcessMemory(100 * MIB);
-  const fixture = await IngesterFixture.start({ ...options, deps: { memory } });
+  const fixture = await IngesterFixture.start({ ...options, deps: { ...options.deps, memory } });
   const push = async (tenant: string, from: number, count: number, value = "") => {
     const series = Array.from({ length: count }, (_, i) => ({
       labels: { __name__: "m", id: `${from + i}${value}` },
@@ -89,6 +93,29 @@ test("series that have ended free their place within minutes, and the others kee
   await fixture.during(again.fixture.ingester.stop());
 });
 
+test("new series are retried while a slow cut is about to free much, but not for ever", async () => {
+  const [files, slow] = [new MemoryFileSystem(), Promise.withResolvers<void>()];
+  let isCutting = false;
+  const writeCut: WriteCut = async (job) => {
+    if (isCutting) await slow.promise;
+    return cutHere(files).writeCut(job);
+  };
+  const { memory, fixture, push, fill, until } = await start({ files, deps: { writeCut } });
+  await fill("large");
+  isCutting = true;
+  await fixture.clock.advance(3 * 60_000 + 1);
+  const isFinalAfter = async (waitMs: number) => {
+    await fixture.clock.advance(waitMs);
+    return (await push("large", 1e6, 100))[0]?.memory?.isFinal;
+  };
+  for (const waitMs of [0, 30_000, 120_000]) assert.equal(await isFinalAfter(waitMs), false);
+  assert.equal(await isFinalAfter(600_000), true);
+  slow.resolve();
+  await until(() => memory.bytesOf("heads") < MIB);
+  assert.deepEqual(await push("large", 1e6, 100), []);
+  await fixture.during(fixture.ingester.stop());
+});
+
 test("samples that outgrow the memory wait for an early cut, and none is lost", async () => {
   const { memory, fixture, seriesOf, until } = await start();
   memory.hold("runtime").set(12 * MIB);
@@ -117,6 +144,30 @@ test("samples that outgrow the memory wait for an early cut, and none is lost", 
   const read = Object.values(await fixture.read("t"));
   assert.deepEqual(new Set(read.map(({ length }) => length)), new Set([10 * rounds]));
   await fixture.during(fixture.ingester.stop());
+});
+
+test("a replay gives back the memory that an early cut gave back", async () => {
+  const { memory, fixture, until } = await start();
+  const firstMs = fixture.clock.nowMs() - 100_000;
+  const series = Array.from({ length: 2000 }, (_, i) => ({
+    labels: { __name__: "m", id: `${i}` },
+    samples: Array.from({ length: 100 }, (_, at) => [firstMs + at, Math.sin(at)] as const),
+  }));
+  await fixture.push("t", series);
+  const headBytes = ({ ingester }: IngesterFixture) => ingester.status.tenants[0]?.memoryBytes ?? 0;
+  const fullBytes = headBytes(fixture);
+  memory.hold("runtime").set(20 * MIB);
+  await assert.rejects(fixture.push("t", series), { code: "memory-full" });
+  await until(() => headBytes(fixture) < fullBytes / 2);
+  const before = await fixture.read("t");
+  await fixture.during(fixture.ingester.stop());
+
+  const spareMemory = new SpareMemory(100 * MIB, { usedBytes: () => 50 * MIB, collect() {} });
+  const { files, clock } = fixture;
+  const again = (await start({ files, clock, seed: 2, deps: { spareMemory } })).fixture;
+  assert.ok(headBytes(again) < fullBytes / 2, `${headBytes(again)} of ${fullBytes}`);
+  assert.deepEqual(await again.read("t"), before);
+  await again.during(again.ingester.stop());
 });
 
 test("the samples of the largest tenant do not keep a new tenant out", async () => {

@@ -11,6 +11,10 @@ const SLICE_BYTES = 64 * 1024;
 const UNASKED_BYTES = 2 * 2 ** 20;
 /** Up to this many dead ids are not worth a copy. */
 const DEAD_IDS_MIN = 256;
+/** Of the limit: with more than this to spare, no head was cut for lack of memory. */
+const AMPLE_SHARE = 2 / 3;
+/** The copy of a smaller head would gain next to nothing. */
+const SHRINKING_BYTES_MIN = 256 * 1024;
 /** State entries close no chunks. */
 const NO_PLACE: FramePlace = { frameFile: 0, frameOffsetBytes: 0 };
 
@@ -21,6 +25,11 @@ export function isSparse(kernel: HeadKernel): boolean {
   return (
     exceeds(kernel.refEnd, kernel.seriesCount) || exceeds(kernel.pairEnd, kernel.labelPairCount)
   );
+}
+
+/** For a replay. The log does not name the rebuild after an early cut, and without it each head would keep its largest size. */
+export function mayHaveBeenCutEarly(kernel: HeadKernel, spare: SpareMemory): boolean {
+  return kernel.usedBytes > SHRINKING_BYTES_MIN && spare.bytes() < AMPLE_SHARE * spare.limitBytes;
 }
 
 /** Between steps the source may take pushes, each followed by `mirror`, but must not be cut or trimmed. */

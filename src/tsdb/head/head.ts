@@ -27,7 +27,7 @@ import type {
 import { CutPieces, type HeadCut } from "../cut/cut-pieces.ts";
 import { isTightForCut } from "../cut/cut-room.ts";
 import type { HeadChunkFiles } from "../head-chunks/head-chunk-files.ts";
-import { HeadRebuild, isSparse } from "./head-rebuild.ts";
+import { HeadRebuild, isSparse, mayHaveBeenCutEarly } from "./head-rebuild.ts";
 import { HeadScan } from "./head-scan.ts";
 import {
   type LabelsWanted,
@@ -218,10 +218,11 @@ export class Head {
     const entries = this.#kernel.replayEntries(payload, this.#place());
     this.#files.append(this.#kernel.frames);
     const is = (record: Uint8Array): boolean => Buffer.compare(payload, record) === 0;
+    const mustShrink = is(TRIM_ENTRY) && mayHaveBeenCutEarly(this.#kernel, this.#spare);
     // A WAL of an older release has no purge records, but by its next trim the last purge has happened.
-    if (is(PURGE_RECORD) || (is(TRIM_ENTRY) && this.#isNearlyFull)) {
+    if (mustShrink || is(PURGE_RECORD) || (is(TRIM_ENTRY) && this.#isNearlyFull)) {
       this.#kernel.finishTruncate(true, 0, 0);
-      this.#spare.noteDropped(this.#rebuildAtOnce());
+      this.#spare.noteDropped(this.#rebuildAtOnce(mustShrink));
     }
     return entries;
   }
@@ -341,8 +342,8 @@ export class Head {
     }
   }
 
-  #rebuildAtOnce(): number {
-    const rebuild = this.#beginRebuild();
+  #rebuildAtOnce(isNeeded = false): number {
+    const rebuild = this.#beginRebuild(isNeeded);
     while (rebuild?.step() === false);
     return rebuild ? this.#endRebuild(rebuild) : 0;
   }
