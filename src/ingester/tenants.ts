@@ -53,6 +53,7 @@ export interface TenantsDependencies extends BlockInventoryDependencies, DiskSta
 /** Each head is a WebAssembly instance. The rest is left to query, flush and compaction threads, and to fragmentation. */
 const HEADS_SHARE_OF_INSTANCES = 0.75;
 const INSTANCES_RESERVED = 32;
+const TENANTS_PER_MEMORY_CHECK = 32;
 
 const CLOSED_TENANTS_MAX = 10_000;
 
@@ -167,7 +168,9 @@ export class Tenants {
     await this.walPairing.loadLastChunkFile();
     await this.inventory.load();
     const bare: string[] = [];
-    await mapConcurrently(names, TENANTS_OPENED_AT_ONCE, async (name) => {
+    await mapConcurrently(names, TENANTS_OPENED_AT_ONCE, async (name, index) => {
+      if ((index + 1) % TENANTS_PER_MEMORY_CHECK === 0)
+        this.#deps.spareMemory?.mustAllow(`open ${names.length} tenants`, "Give it more memory");
       if (names.length > this.#capacity && (await this.#isBare(name))) bare.push(name);
       else await this.mustOpen(name);
     });

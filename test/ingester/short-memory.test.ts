@@ -75,6 +75,20 @@ test("a start whose heads do not fit names the cure, and loses nothing", async (
   assert.deepEqual(await again.read("t"), before);
 });
 
+test("a start whose tenants do not fit says so before it has opened them all", async () => {
+  const [files, clock] = [new MemoryFileSystem(), new TestClock(START)];
+  const first = await IngesterFixture.start({ files, clock });
+  for (let i = 0; i < 40; i++) await first.push(`t${i}`, longSeries(1, [START]));
+  await first.during(first.ingester.stop());
+
+  await assert.rejects(
+    IngesterFixture.start({ files, clock, seed: 2, deps: { spareMemory: memoryWith(500) } }),
+    { code: "memory-full", message: /open 40 tenants.*more memory/ },
+  );
+  const again = await IngesterFixture.start({ files, clock, seed: 3 });
+  assert.equal(again.ingester.status.tenants.length, 40);
+});
+
 test("a head is rebuilt only while there is memory for its copy [slow]", async () => {
   const headBytesAfterCut = async (usedMib: number): Promise<number> => {
     const clock = new TestClock(START + 2 * RANGE);
