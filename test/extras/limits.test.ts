@@ -106,6 +106,13 @@ test("metadata beyond the ingester's size limit is rejected", async () => {
   assert.deepEqual(await fixture.metadata("u"), ["a: Help."]);
 });
 
+test("one tenant's metadata leaves room for that of others", async () => {
+  const fixture = await ExtrasFixture.start(1, {}, { metadataMaxBytes: 10_000 });
+  const many = Array.from({ length: 100 }, (_, index) => metadata(`m${index}`));
+  assert.deepEqual(ids(await fixture.push("t", [], many)), ["ingester-max-metadata-size"]);
+  assert.deepEqual(ids(await fixture.push("u", [], many.slice(0, 3))), []);
+});
+
 test("a large push is stored whole, and a query over the limit fails [slow]", async () => {
   const fixture = await ExtrasFixture.start(4, { maxFetchedExemplarsPerQuery: 4500 });
   const names = Array.from({ length: 4500 }, (_, index) => `m${index}`);

@@ -68,6 +68,8 @@ export interface IngesterExtrasDependencies {
 const MAINTENANCE_PERIOD_MS = 15_000;
 /** More than a push adds. After a limit was lowered, maintenance evicts the rest. */
 const EVICTIONS_PER_STEP = 5000;
+/** Of what other tenants leave, so that the largest is refused first. */
+const METADATA_SHARE = 7 / 8;
 const UNLIMITED: MetadataRoom = {
   metricsMax: Infinity,
   perMetricMax: Infinity,
@@ -230,7 +232,7 @@ export class IngesterExtras implements ExemplarMetadataClient, ExemplarStore {
       metricsMax: this.#deps.shareOf(name, limits.maxGlobalMetadataPerUser) || Infinity,
       // All entries of a metric go to the same replicas.
       perMetricMax: limits.maxGlobalMetadataPerMetric || Infinity,
-      sizeMaxBytes: (this.#options.metadataMaxBytes || Infinity) - othersBytes,
+      sizeMaxBytes: METADATA_SHARE * ((this.#options.metadataMaxBytes || Infinity) - othersBytes),
     };
   }
 
