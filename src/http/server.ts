@@ -27,6 +27,7 @@ import { addressText } from "../base/network.ts";
 import { alsoOnIpv6Loopback } from "../sys/ipv6-loopback.ts";
 import { wantsJson } from "./accept.ts";
 import { type Access, changesState } from "./access.ts";
+import { ArrivingRequests } from "./arriving-requests.ts";
 import { isAudited, writeAudit } from "./audit-log.ts";
 import { AccessGuard } from "./auth/access-guard.ts";
 import type { Caller } from "./auth/credentials-file.ts";
@@ -123,6 +124,7 @@ export interface HttpServerDependencies {
   readonly fileSystem: FileSystem;
   /** Absent: bodies have only the limit of their route. */
   readonly bodyBudget?: MemoryBudget | undefined;
+  readonly memoryBytes?: number | undefined;
   /** Told the size of each body that was read. */
   readonly noteGarbage?: ((bytes: number) => void) | undefined;
 }
@@ -148,6 +150,7 @@ export class HttpServer {
   readonly #clock: Clock;
   readonly #metrics: HttpMetrics;
   readonly #readTimeouts: ReadTimeouts;
+  readonly #arriving: ArrivingRequests;
   readonly #knownPaths: KnownPaths;
   readonly #unfinished = new Bag<ServerResponse>();
   readonly #sockets = new Set<IncomingMessage["socket"]>();
@@ -172,6 +175,7 @@ export class HttpServer {
     });
     this.#knownPaths = new KnownPaths(options.pathPrefix);
     this.#readTimeouts = new ReadTimeouts(options.readTimeoutMs, clock);
+    this.#arriving = new ArrivingRequests(clock, deps.memoryBytes);
     const http = { maxHeaderSize: HEADER_BYTES_MAX };
     const handshake = options.readTimeoutMs > 0 && {
       handshakeTimeout: options.readTimeoutMs + HANDSHAKE_GRACE_MS,
@@ -360,7 +364,10 @@ export class HttpServer {
     server.headersTimeout = 0;
     server.maxHeadersCount = HEADERS_MAX;
     const opened = this.#options.tls === undefined ? "connection" : "secureConnection";
-    server.on(opened, (socket: IncomingMessage["socket"]) => timeouts.onConnection(socket));
+    server.on(opened, (socket: IncomingMessage["socket"]) => {
+      timeouts.onConnection(socket);
+      this.#arriving.onConnection(socket);
+    });
     server.on("request", (_request, response) => timeouts.onRequest(response));
     server.on("connection", (socket) => {
       this.#sockets.add(socket);
@@ -395,9 +402,10 @@ export class HttpServer {
     noteGarbage: HttpServerDependencies["noteGarbage"],
   ): void {
     const { method, routeOptions } = request;
-    const { access, metrics: byMethod } = routeOptions.config;
+    const { access, isPush = false, metrics: byMethod } = routeOptions.config;
     const metrics = byMethod?.get(method) ?? this.#metrics.forRoute(method, UNMATCHED_ROUTE);
     const response = reply.raw;
+    this.#arriving.onRequest(response, isPush);
     const startMs = this.#clock.monotonicMs();
     const writtenBefore = request.raw.socket.bytesWritten;
     const auditedAddress = isAudited(request) ? request.ip : undefined;

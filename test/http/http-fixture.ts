@@ -17,6 +17,7 @@ export interface HttpFixture {
 export function newHttpFixture(
   options: Partial<HttpOptions> = {},
   bodyBudget?: MemoryBudget,
+  memoryBytes?: number,
 ): HttpFixture {
   // Long responses are written piece by piece, also while virtual time stands still.
   const clock = Object.assign(new TestClock(), { afterIo: setImmediate });
@@ -25,7 +26,7 @@ export function newHttpFixture(
   const fileSystem = new MemoryFileSystem();
   const server = new HttpServer(
     { ...HTTP_DEFAULTS, listenAddress: "127.0.0.1", listenPort: 0, ...options },
-    { clock, logger, registry, fileSystem, bodyBudget },
+    { clock, logger, registry, fileSystem, bodyBudget, memoryBytes },
   );
   return { server, clock, logger, registry, fileSystem };
 }

@@ -15,6 +15,7 @@ import { CLUSTERS_MAX } from "../../src/distributor/ha-tracker/options.ts";
 import { ZSTD_FRAMES_MAX } from "../../src/distributor/otlp/decompress.ts";
 import { HELD_BYTES_MAX } from "../../src/distributor/otlp/deltas/request-deltas.ts";
 import { FORM_SHARE, PUSH_SHARE } from "../../src/distributor/push-memory.ts";
+import { ARRIVING_SHARE } from "../../src/http/arriving-requests.ts";
 import { HEADER_BYTES_MAX, HEADERS_MAX, HTTP_DEFAULTS } from "../../src/http/options.ts";
 import { PARAMETER_LENGTH_MAX, PARAMETERS_MAX } from "../../src/http/parameters.ts";
 import { REGEX_SIZE_MAX } from "../../src/model/compiled-matcher.ts";
@@ -66,6 +67,11 @@ const HTTP: readonly Row[] = [
   fixed("Request line and headers", `${count(HEADER_BYTES_MAX)} bytes`, "431"),
   fixed("Headers of a request", count(HEADERS_MAX), "Further ones are ignored"),
   configured("Time to send a request", "server.http_server_read_timeout", "408"),
+  fixed(
+    "Requests that are still arriving, except the bodies of pushes",
+    `1/${1 / ARRIVING_SHARE} of the memory`,
+    "503 for the largest",
+  ),
 ];
 
 const WRITES: readonly Row[] = [
