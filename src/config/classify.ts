@@ -1,5 +1,5 @@
 /** The class of each setting that the operator gave, and the errors and warnings that follow from it. */
-import { whyInert } from "./option.ts";
+import { whyInert } from "../base/options/option.ts";
 import type { Setting, Settings } from "./setting.ts";
 
 export interface Classified {

@@ -1,5 +1,5 @@
 /** Puts option values together into a frozen `Config`. Without any values it is the default configuration. */
-import type { Option } from "./option.ts";
+import type { Option } from "../base/options/option.ts";
 import { type Config, placedOptions } from "./schema.ts";
 
 export function buildConfig(values: ReadonlyMap<Option, unknown>): Config {

@@ -3,7 +3,7 @@
  * they are replaced inside values, after: a password with `#` or `: ` in it cannot change the structure of the file, and lines and
  * columns in messages stay right.
  */
-import type { Option } from "./option.ts";
+import type { Option } from "../base/options/option.ts";
 
 export interface Environment {
   readonly [name: string]: string | undefined;

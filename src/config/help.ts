@@ -1,7 +1,7 @@
 /** The texts of -help and -help-all. */
 import { pushAll } from "../base/arrays.ts";
+import { type Option, placeholderOf, shownDefault } from "../base/options/option.ts";
 import { commandFlags } from "./flags.ts";
-import { type Option, placeholderOf, shownDefault } from "./option.ts";
 import { type PlacedOption, placedOptions } from "./schema.ts";
 
 /** Titles of the parts of `Config`, in its order. */

@@ -3,8 +3,8 @@
  * known path is nearest to one that is not known.
  */
 import { distance } from "fastest-levenshtein";
+import { flagOfPath, type Option } from "../base/options/option.ts";
 import { mimirFlags, mimirKeys } from "./mimir/names.ts";
-import { flagOfPath, type Option } from "./option.ts";
 import { placedOptions } from "./schema.ts";
 
 export interface KnownKey {

@@ -3,6 +3,7 @@
  * the file comes through `readFile`.
  */
 import { errorMessage } from "../base/errors.ts";
+import type { Option } from "../base/options/option.ts";
 import { maskUrls } from "../base/url-secrets.ts";
 import { configFaults } from "./checks.ts";
 import {
@@ -19,7 +20,6 @@ import type { Fault } from "./fault.ts";
 import { type Command, type CommandLine, parseCommandLine } from "./flags.ts";
 import { configKeys } from "./key-table.ts";
 import { reconcile } from "./mimir/reconcile.ts";
-import type { Option } from "./option.ts";
 import { type Disk, keepFormerPaths, pathFaults, pathMistake } from "./path-checks.ts";
 import { readMapping } from "./read-yaml.ts";
 import { inheritedByRuler, rulerFaults } from "./ruler-settings.ts";

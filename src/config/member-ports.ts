@@ -1,10 +1,10 @@
 /** Before a member starts: its gossip and RPC ports have a secret, listen on loopback, or are left open on purpose. */
 import { errorMessage } from "../base/errors.ts";
+import type { Option } from "../base/options/option.ts";
+import { bad, good, type Parsed } from "../base/options/parsed.ts";
 import { isClusterMember } from "./cluster-checks.ts";
 import { unexpandedProblem } from "./expand-env.ts";
-import type { Option } from "./option.ts";
 import { clusterOptions, secretProblem } from "./options/cluster.ts";
-import { bad, good, type Parsed } from "./parsed.ts";
 import type { Config } from "./schema.ts";
 
 /** A member advertises a fingerprint of each, and gossip metadata is small. */

@@ -1,10 +1,10 @@
 /** A configuration as YAML with Mimir's keys, for /config and -print.config. Secrets are stars. */
 import { Document, isCollection, isScalar, type Node, visit } from "yaml";
+import { whyInert } from "../base/options/option.ts";
 import type { Limits } from "../model/limits.ts";
 import { configValue, defaultConfig, inside } from "./defaults.ts";
 import type { PrintMode } from "./flags.ts";
 import { lastPart } from "./key-table.ts";
-import { whyInert } from "./option.ts";
 import { type Config, type PlacedOption, placedOptions } from "./schema.ts";
 
 export type { PrintMode } from "./flags.ts";

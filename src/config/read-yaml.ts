@@ -1,10 +1,10 @@
 /** A YAML mapping read against a table of keys: each value parsed by its option, everything else a problem that says where. */
 import { isMap, isNode, isScalar, isSeq, type Node, visit, type YAMLMap } from "yaml";
+import type { Kind } from "../base/options/kinds.ts";
+import type { Option } from "../base/options/option.ts";
+import { bad, good, type Parsed } from "../base/options/parsed.ts";
 import type { KeyTable, KnownKey } from "./key-table.ts";
-import type { Kind } from "./kinds.ts";
 import { classOfKey, classOfValue } from "./mimir/classes.ts";
-import type { Option } from "./option.ts";
-import { bad, good, type Parsed } from "./parsed.ts";
 import { ranks, type Setting, type Settings, type Unhonoured } from "./setting.ts";
 import { hidesText, isEmpty, scalarText, shownKey, type YamlFile } from "./yaml-file.ts";
 

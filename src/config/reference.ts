@@ -1,8 +1,9 @@
 /** docs/reference/configuration.md, written from the tables. `UPDATE=1 node --test test/config/reference.test.ts` rewrites the page. */
+
+import { flagOfPath, type Option, shownDefault } from "../base/options/option.ts";
 import { commandFlags } from "./flags.ts";
 import { sectionOf, sectionTitles } from "./help.ts";
 import { CLASS_ROWS, type ClassRow } from "./mimir/classes.ts";
-import { flagOfPath, type Option, shownDefault } from "./option.ts";
 import { placedOptions } from "./schema.ts";
 import { IDLE_TARGETS } from "./targets.ts";
 

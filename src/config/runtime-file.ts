@@ -9,6 +9,7 @@
  */
 import { isMap, isScalar, type Node } from "yaml";
 import { pushAll } from "../base/arrays.ts";
+import { type Option, whyInert } from "../base/options/option.ts";
 import { maskUrls } from "../base/url-secrets.ts";
 import type { Limits } from "../model/limits.ts";
 import { limitFaults } from "./checks.ts";
@@ -23,7 +24,6 @@ import { unexpandedProblem } from "./expand-env.ts";
 import { closest, KeyTable } from "./key-table.ts";
 import { limitWarnings } from "./limit-warnings.ts";
 import { classOfKey } from "./mimir/classes.ts";
-import { type Option, whyInert } from "./option.ts";
 import type { FileVersion } from "./partial-write.ts";
 import { limitOptions } from "./print.ts";
 import { readMapping } from "./read-yaml.ts";

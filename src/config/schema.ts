@@ -2,7 +2,7 @@
  * All options in the shape of `Config`: the one table. The type of the configuration is read off it, and so is the flat list
  * that YAML reading, flags, printing and the reference walk over.
  */
-import type { Option } from "./option.ts";
+import type { Option, Values } from "../base/options/option.ts";
 import { clusterOptions } from "./options/cluster.ts";
 import { compactorOptions } from "./options/compactor.ts";
 import { ingesterClientOptions } from "./options/ingester-client.ts";
@@ -59,12 +59,6 @@ export const schema = {
   storage: storageOptions,
   runtimeConfig: runtimeConfigOptions,
   limits: limitsOptions,
-};
-
-type Values<Table> = {
-  readonly [Key in keyof Table]: Table[Key] extends Option<infer Value>
-    ? Value
-    : Values<Table[Key]>;
 };
 
 /** What the program runs with: frozen, one part for each component, times in milliseconds and sizes in bytes. */

@@ -4,8 +4,9 @@
  * Order, later wins (Mimir's): inherited key in the file, own key in the file, inherited flag, own flag. Within one of these
  * an option has several settings only if it was named by several names; they must agree, since no order between them would be clear.
  */
+
+import type { Option } from "../base/options/option.ts";
 import type { ClassRow } from "./mimir/classes.ts";
-import type { Option } from "./option.ts";
 
 interface Given {
   /** The full YAML path that was used, or the one that the flag stands for. */

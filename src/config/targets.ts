@@ -1,7 +1,9 @@
 /** The names that `-target` takes, and the components that each of them starts. */
-import { type Kind, listKind } from "./kinds.ts";
+
+import { type Kind, listKind } from "../base/options/kinds.ts";
+import { type Option, option, type Texts } from "../base/options/option.ts";
+import { good } from "../base/options/parsed.ts";
 import { NO_ALERTMANAGER } from "./mimir/classes.ts";
-import { good } from "./parsed.ts";
 
 const COMPONENTS = [
   "all",
@@ -40,6 +42,10 @@ export const IDLE_TARGETS: ReadonlyMap<string, string> = new Map([
   ["usage-tracker", KAFKA_ONLY],
   ["memberlist-kv", "every process with memberlist.join_members takes part in the gossip"],
 ]);
+
+export function targets(texts: Texts<readonly Target[]>): Option<readonly Target[]> {
+  return option(targetsKind(), texts, texts.default);
+}
 
 /** Parses to components only, so the rest of the program sees neither groups nor idle targets. */
 export function targetsKind(): Kind<readonly Target[]> {

@@ -1,6 +1,8 @@
 /** A stored group with the process's options and the tenant's limits applied. */
+
 import type { Labels } from "../model/labels.ts";
-import { DEFAULT_RULE_OFFSET_MS, type Limits } from "../model/limits.ts";
+import { DEFAULT_RULE_OFFSET_MS } from "../model/limits/constants.ts";
+import type { Limits } from "../model/limits.ts";
 import { hashText } from "../ring/hash-text.ts";
 import { labelsOfRecord, merged } from "./eval/label-sets.ts";
 import type { Rule } from "./rules/types.ts";

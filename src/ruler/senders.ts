@@ -1,7 +1,8 @@
 /** Tells from the ingesters whether a tenant's senders still owe samples that a rule would read (decision 0034). */
+
 import { minOf } from "../base/arrays.ts";
 import type { Clock } from "../base/clock.ts";
-import { DEFAULT_RULE_OFFSET_MS } from "../model/limits.ts";
+import { DEFAULT_RULE_OFFSET_MS } from "../model/limits/constants.ts";
 import { type SenderProgress, SILENT_PAUSES } from "../rpc/sender-progress.ts";
 import { type GroupPlan, tenantsReadBy } from "./plan.ts";
 

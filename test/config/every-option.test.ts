@@ -2,9 +2,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { stringify } from "yaml";
+import { flagOfPath, type Option } from "../../src/base/options/option.ts";
 import { configValue, defaultConfig } from "../../src/config/defaults.ts";
 import { type LoadResult, loadConfig } from "../../src/config/load.ts";
-import { flagOfPath, type Option } from "../../src/config/option.ts";
 import { placedOptions } from "../../src/config/schema.ts";
 
 function load(argv: readonly string[], text = ""): Promise<LoadResult> {

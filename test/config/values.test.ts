@@ -3,9 +3,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
 import { formatDuration } from "../../src/base/duration.ts";
-import { parseDuration } from "../../src/config/duration.ts";
-import type { Parsed } from "../../src/config/parsed.ts";
-import { formatSize, parseSize } from "../../src/config/size.ts";
+import { parseDuration } from "../../src/base/options/duration.ts";
+import type { Parsed } from "../../src/base/options/parsed.ts";
+import { formatSize, parseSize } from "../../src/base/options/size.ts";
 
 function value(parsed: Parsed<number>): number {
   assert.ok("value" in parsed, "problem" in parsed ? parsed.problem : "");

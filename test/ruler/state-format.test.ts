@@ -1,11 +1,12 @@
 /** The state of release 0.3.0, in a rolling upgrade and a rollback. */
+
 import assert from "node:assert/strict";
 import { readdirSync, readFileSync } from "node:fs";
 import { test } from "node:test";
 import * as z from "zod";
 import { OpError } from "../../src/base/errors.ts";
 import { finish } from "../../src/base/work.ts";
-import { DEFAULT_RULE_OFFSET_MS } from "../../src/model/limits.ts";
+import { DEFAULT_RULE_OFFSET_MS } from "../../src/model/limits/constants.ts";
 import { encodeGroup } from "../../src/ruler/store/group-message.ts";
 import {
   decodeAlertState,

@@ -14,7 +14,7 @@
  *       key=               no flag
  *       key!               a boolean: its flag does not take the next word as its value
  */
-import { flagOfPath } from "../option.ts";
+import { flagOfPath } from "../../base/options/option.ts";
 import { LIMIT_SECTIONS } from "./limit-sections.ts";
 import { SECTIONS } from "./sections.ts";
 import { SHARED_SECTIONS } from "./shared-sections.ts";

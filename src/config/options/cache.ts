@@ -10,7 +10,7 @@ import {
   secret,
   size,
   text,
-} from "../option.ts";
+} from "../../base/options/option.ts";
 
 export interface CacheTexts {
   readonly what: string;

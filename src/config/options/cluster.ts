@@ -1,5 +1,5 @@
 /** The secret that the members of a cluster share. */
-import { path, secrets } from "../option.ts";
+import { path, secrets } from "../../base/options/option.ts";
 
 /** The entry that stands for no secret. */
 export const NO_SECRET = "none";

@@ -1,5 +1,5 @@
 /** The compactor of this process. Its limits per tenant are in storage-limits.ts. */
-import { duration, int, list, path, ranges } from "../option.ts";
+import { duration, int, list, path, ranges } from "../../base/options/option.ts";
 
 export const compactorOptions = {
   dataDir: path({

@@ -1,5 +1,5 @@
 /** How distributors and queriers call ingesters: TLS, and what one ingester that is slow or broken may cost them. */
-import { bool, duration, int, path, size, text } from "../option.ts";
+import { bool, duration, int, path, size, text } from "../../base/options/option.ts";
 
 const client = (key: string) => ({
   yaml: `ingester_client.${key}`,

@@ -1,5 +1,5 @@
 /** Gossip: how the members of a cluster find each other and what they tell each other. */
-import { bool, duration, int, list, secrets, size, text } from "../option.ts";
+import { bool, duration, int, list, secrets, size, text } from "../../base/options/option.ts";
 import { address, port } from "./server.ts";
 
 const AES_KEY_BYTES: readonly number[] = [16, 24, 32];

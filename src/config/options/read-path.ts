@@ -1,5 +1,5 @@
 /** Querier and query frontend: how questions are answered. */
-import { bool, duration, int } from "../option.ts";
+import { bool, duration, int } from "../../base/options/option.ts";
 import { cacheOptions } from "./cache.ts";
 
 export const querierOptions = {

@@ -2,7 +2,16 @@
  * The rings: who is in them, under which name, and when an instance counts as gone. Every ring is kept in the same store and
  * has an entry of its own for each instance.
  */
-import { bool, choice, duration, int, list, type Option, path, text } from "../option.ts";
+import {
+  bool,
+  choice,
+  duration,
+  int,
+  list,
+  type Option,
+  path,
+  text,
+} from "../../base/options/option.ts";
 import { address, port } from "./server.ts";
 
 /** As long as the ring's codec and the paths of its pages can take. */

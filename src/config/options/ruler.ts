@@ -1,6 +1,5 @@
 /** The ruler of this process. Its limits per tenant are in ruler-limits.ts, its storage in storage.ts. */
 import * as z from "zod";
-import { secretMask } from "../../base/url-secrets.ts";
 import {
   bool,
   choice,
@@ -12,7 +11,8 @@ import {
   secretUrl,
   structure,
   text,
-} from "../option.ts";
+} from "../../base/options/option.ts";
+import { secretMask } from "../../base/url-secrets.ts";
 
 const URL_OR_EMPTY = { matches: /^(?:https?:\/\/\S+)?$/, say: "is not an http or https URL" };
 

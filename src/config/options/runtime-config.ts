@@ -1,5 +1,5 @@
 /** The runtime file: per-tenant limits that change without a restart. */
-import { duration, list } from "../option.ts";
+import { duration, list } from "../../base/options/option.ts";
 
 export const runtimeConfigOptions = {
   files: list({

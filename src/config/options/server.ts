@@ -1,5 +1,17 @@
 /** The HTTP server, the log and who may call: options of the process as a whole. */
-import { bool, choice, duration, int, list, path, secret, size, targets, text } from "../option.ts";
+
+import {
+  bool,
+  choice,
+  duration,
+  int,
+  list,
+  path,
+  secret,
+  size,
+  text,
+} from "../../base/options/option.ts";
+import { targets } from "../targets.ts";
 
 export const port = { min: 0, max: 65_535 };
 

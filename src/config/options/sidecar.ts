@@ -1,5 +1,5 @@
 /** The process beside a Prometheus that uploads its blocks. */
-import { duration, path, secretUrl, text } from "../option.ts";
+import { duration, path, secretUrl, text } from "../../base/options/option.ts";
 
 export const sidecarOptions = {
   tenant: text({

@@ -14,7 +14,7 @@ import {
   size,
   text,
   trimmed,
-} from "../option.ts";
+} from "../../base/options/option.ts";
 
 const common = (key: string) => ({
   yaml: `blocks_storage.${key}`,

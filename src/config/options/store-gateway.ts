@@ -1,5 +1,5 @@
 /** Store-gateway: how blocks of the bucket are served. */
-import { duration, int, path, size } from "../option.ts";
+import { duration, int, path, size } from "../../base/options/option.ts";
 import { cacheOptions } from "./cache.ts";
 
 const store = "blocks_storage.bucket_store";

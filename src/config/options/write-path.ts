@@ -1,5 +1,5 @@
 /** Distributor, ingester and head: how samples come in and where they stay. */
-import { bool, choice, duration, float, int, list, path, size } from "../option.ts";
+import { bool, choice, duration, float, int, list, path, size } from "../../base/options/option.ts";
 
 export const distributorOptions = {
   maxRecvMsgSizeBytes: size({

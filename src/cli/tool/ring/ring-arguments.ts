@@ -1,5 +1,5 @@
 /** The words after `muninn tool ring <verb>`: flags with two dashes, read by node:util. */
-import { parseDuration } from "../../../config/duration.ts";
+import { parseDuration } from "../../../base/options/duration.ts";
 import { CommandError, type CommandMachine } from "../../command.ts";
 import {
   ACCESS_FLAGS,

@@ -1,6 +1,6 @@
 /**
- * One option: everything there is to know about a key, in one place. The tables in options/ are made of these, and YAML
- * reading, flags, help, printed configuration, the reference page, defaults and the `Config` type all come from the tables.
+ * One option: everything there is to know about a key, in one place. The tables in config/options and model/limits are made
+ * of these. YAML reading, flags, help, printed configuration, the reference page, defaults and types all come from the tables.
  */
 
 import type * as z from "zod";
@@ -26,7 +26,6 @@ import {
 } from "./kinds.ts";
 import { bad, good, type Parsed } from "./parsed.ts";
 import { formatSize } from "./size.ts";
-import { type Target, targetsKind } from "./targets.ts";
 
 /**
  * "process": may differ between members. "cluster": must be the same in all of them.
@@ -69,7 +68,14 @@ export interface Option<T = unknown> {
   readonly basic: boolean;
 }
 
-interface Texts<T> {
+/** The values of a table of options, which may hold further tables. */
+export type Values<Table> = {
+  readonly [Key in keyof Table]: Table[Key] extends Option<infer Value>
+    ? Value
+    : Values<Table[Key]>;
+};
+
+export interface Texts<T> {
   readonly yaml: string;
   readonly flag?: string | null;
   readonly default: T;
@@ -85,7 +91,7 @@ interface Texts<T> {
   readonly basic?: boolean;
 }
 
-function option<T>(kind: Kind<T>, texts: Texts<unknown>, value: T): Option<T> {
+export function option<T>(kind: Kind<T>, texts: Texts<unknown>, value: T): Option<T> {
   const { flag, yaml } = texts;
   return {
     kind,
@@ -193,10 +199,6 @@ export function list(texts: Texts<readonly string[]>): Option<readonly string[]>
 /** Durations, ascending, each a multiple of the one before. */
 export function ranges(texts: Texts<string>): Option<readonly number[]> {
   return parsed(rangesKind(), texts);
-}
-
-export function targets(texts: Texts<readonly Target[]>): Option<readonly Target[]> {
-  return option(targetsKind(), texts, texts.default);
 }
 
 /** Lists and maps of mappings. They have no flag. */

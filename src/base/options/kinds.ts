@@ -4,8 +4,8 @@
  * `parse(print(value))` gives the value again, for every kind but secrets (which print as stars).
  */
 import * as z from "zod";
-import { formatDuration } from "../base/duration.ts";
-import { maskUrls, secretMask, splitUrl } from "../base/url-secrets.ts";
+import { formatDuration } from "../duration.ts";
+import { maskUrls, secretMask, splitUrl } from "../url-secrets.ts";
 import { parseDuration } from "./duration.ts";
 import { bad, good, type Parsed } from "./parsed.ts";
 import { formatSize, parseSize } from "./size.ts";

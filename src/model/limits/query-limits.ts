@@ -1,5 +1,14 @@
 /** What one tenant's queries may cost, and how they are run. */
-import { bool, choice, duration, float, int, list, size, structure } from "../option.ts";
+import {
+  bool,
+  choice,
+  duration,
+  float,
+  int,
+  list,
+  size,
+  structure,
+} from "../../base/options/option.ts";
 import { blockedQueries, printBlockedQueries } from "./blocked-queries.ts";
 
 export const queryLimits = {

@@ -1,8 +1,17 @@
 /** What one tenant's rules may do, and where its alerts go. */
+
 import * as z from "zod";
+import {
+  bool,
+  duration,
+  int,
+  jsonStructure,
+  list,
+  structure,
+  text,
+} from "../../base/options/option.ts";
 import { secretMask } from "../../base/url-secrets.ts";
-import { type AlertmanagerOverrides, DEFAULT_RULE_OFFSET_MS } from "../../model/limits.ts";
-import { bool, duration, int, jsonStructure, list, structure, text } from "../option.ts";
+import { DEFAULT_RULE_OFFSET_MS } from "./constants.ts";
 import { relabelConfigs } from "./relabel-configs.ts";
 
 const counts = z.record(z.string(), z.int().nonnegative());
@@ -35,6 +44,9 @@ const alertmanagerKeys = z.strictObject({
     })
     .exactOptional(),
 });
+
+/** With Mimir's keys. An absent one has the process's value. */
+export type AlertmanagerOverrides = Readonly<z.infer<typeof alertmanagerKeys>>;
 
 /** Mimir prints every key, so an empty one counts as not set. `key:value` without a space is an empty key too, and stays. */
 function withoutEmpty(value: unknown): unknown {

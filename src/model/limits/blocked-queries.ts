@@ -2,9 +2,20 @@
 import * as z from "zod";
 import { formatDuration } from "../../base/duration.ts";
 import { errorMessage } from "../../base/errors.ts";
-import { compileMatcher } from "../../model/compiled-matcher.ts";
-import type { BlockedQuery } from "../../model/limits.ts";
-import { parseDuration } from "../duration.ts";
+import { parseDuration } from "../../base/options/duration.ts";
+import { compileMatcher } from "../compiled-matcher.ts";
+
+/** A query is refused if all that is said here is true of it. */
+export interface BlockedQuery {
+  /** Its text, or a regular expression that matches it; empty: any. */
+  readonly pattern: string;
+  readonly regex?: boolean;
+  /** For whoever asks it. */
+  readonly reason?: string;
+  /** Of range queries. */
+  readonly timeRangeLongerThanMs?: number;
+  readonly stepSizeShorterThanMs?: number;
+}
 
 const durationMs = z.string().transform((text, context) => {
   const parsed = parseDuration(text);

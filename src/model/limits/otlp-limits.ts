@@ -1,4 +1,4 @@
-import { bool, choice, list } from "../option.ts";
+import { bool, choice, list } from "../../base/options/option.ts";
 
 /** How a tenant's OTLP metrics are translated. */
 export const OTLP_LIMITS = {

@@ -3,7 +3,7 @@
  * Inside the program a duration is whole milliseconds; shorter units are read (Mimir's files have them)
  * and must amount to whole milliseconds.
  */
-import { parseDurationMs } from "../base/duration.ts";
+import { parseDurationMs } from "../duration.ts";
 import { bad, good, type Parsed } from "./parsed.ts";
 
 export function parseDuration(text: string): Parsed<number> {

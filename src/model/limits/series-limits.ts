@@ -1,7 +1,8 @@
 /** What the ingester holds for one tenant. */
+
 import * as z from "zod";
-import { NO_LIMIT } from "../../model/limits.ts";
-import { bool, duration, int, structure } from "../option.ts";
+import { bool, duration, int, structure } from "../../base/options/option.ts";
+import { NO_LIMIT } from "./constants.ts";
 
 export const seriesLimits = {
   maxGlobalSeriesPerUser: int({

@@ -1,33 +1,51 @@
 /** What happens to one tenant's blocks, and its rules. */
 import * as z from "zod";
 import { errorMessage } from "../../base/errors.ts";
-import type { SeriesRetention } from "../../model/limits.ts";
-import { parseSeriesSelector } from "../../promql/syntax/series-selector.ts";
-import { retentionKind } from "../kinds.ts";
-import { bool, choice, duration, int, retention, size, structure, text } from "../option.ts";
+import { retentionKind } from "../../base/options/kinds.ts";
+import {
+  bool,
+  choice,
+  duration,
+  int,
+  retention,
+  size,
+  structure,
+  text,
+} from "../../base/options/option.ts";
+
+/** Series with a period of their own. 0: for ever. */
+export interface SeriesRetention {
+  /** As in `match[]`. */
+  readonly selector: string;
+  readonly periodMs: number;
+}
+
+/** Throws if the text is not a series selector. The parser is PromQL's, which is in a higher layer. */
+type SelectorCheck = (selector: string) => unknown;
 
 const periodKind = retentionKind();
 
-const seriesRetention: z.ZodType<readonly SeriesRetention[]> = z.array(
-  z
-    .strictObject({ selector: z.string(), period: z.string() })
-    .transform(({ selector, period }, context) => {
-      const parsed = periodKind.parse(period);
-      if ("problem" in parsed) {
-        context.addIssue({ code: "custom", path: ["period"], message: parsed.problem });
-        return z.NEVER;
-      }
-      try {
-        parseSeriesSelector(selector);
-      } catch (error) {
-        context.addIssue({ code: "custom", path: ["selector"], message: errorMessage(error) });
-        return z.NEVER;
-      }
-      return { selector, periodMs: parsed.value };
-    }),
-);
+const seriesRetention = (checkSelector: SelectorCheck): z.ZodType<readonly SeriesRetention[]> =>
+  z.array(
+    z
+      .strictObject({ selector: z.string(), period: z.string() })
+      .transform(({ selector, period }, context) => {
+        const parsed = periodKind.parse(period);
+        if ("problem" in parsed) {
+          context.addIssue({ code: "custom", path: ["period"], message: parsed.problem });
+          return z.NEVER;
+        }
+        try {
+          checkSelector(selector);
+        } catch (error) {
+          context.addIssue({ code: "custom", path: ["selector"], message: errorMessage(error) });
+          return z.NEVER;
+        }
+        return { selector, periodMs: parsed.value };
+      }),
+  );
 
-export const storageLimits = {
+export const storageLimits = (checkSelector: SelectorCheck) => ({
   storeGatewayTenantShardSize: int({
     yaml: "limits.store_gateway_tenant_shard_size",
     flag: "store-gateway.tenant-shard-size",
@@ -59,7 +77,7 @@ export const storageLimits = {
     default: "0",
     doc: "Like the retention period of raw blocks, for blocks downsampled to 1h. They are made when a lossless copy expires.",
   }),
-  compactorSeriesRetention: structure("list of retention rules", seriesRetention, {
+  compactorSeriesRetention: structure("list of retention rules", seriesRetention(checkSelector), {
     yaml: "limits.compactor_series_retention",
     default: [],
     print: (rules) =>
@@ -159,4 +177,4 @@ export const storageLimits = {
     default: "",
     doc: "Encryption context for SSE-KMS, as JSON.",
   }),
-};
+});

@@ -1,6 +1,16 @@
 /** What one tenant may send: rates and validation, checked by the distributor before anything is stored. */
-import { NO_LIMIT } from "../../model/limits.ts";
-import { bool, choice, duration, float, int, list, structure, text } from "../option.ts";
+
+import {
+  bool,
+  choice,
+  duration,
+  float,
+  int,
+  list,
+  structure,
+  text,
+} from "../../base/options/option.ts";
+import { NO_LIMIT } from "./constants.ts";
 import { OTLP_LIMITS } from "./otlp-limits.ts";
 import { relabelConfigs } from "./relabel-configs.ts";
 
