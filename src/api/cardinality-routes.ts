@@ -4,6 +4,7 @@ import { Buffer } from "node:buffer";
 import { OpError } from "../base/errors.ts";
 import { firstOf, firstOfInSteps } from "../base/first-of.ts";
 import { compareText } from "../base/text-order.ts";
+import { timeText } from "../base/time-text.ts";
 import { perform, type Work } from "../base/work.ts";
 import { lengthOf } from "../http/long-body.ts";
 import { TIME_MAX_MS } from "../http/time-parameter.ts";
@@ -186,18 +187,17 @@ function growthJson({ total, metrics, warnings }: GrowthReport): CardinalityResu
 }
 
 function usageJson(usage: UsageAnalysis): Buffer {
-  const time = (timeMs: number): string => new Date(timeMs).toISOString();
   const metric = ({ name, seriesCount, status, last }: MetricUsage): object => ({
     metric_name: name,
     series_count: seriesCount,
     status,
-    last_used: last && time(last.atMs),
+    last_used: last && timeText(last.atMs),
     source: last?.source,
     through: last?.through,
   });
   const json = {
-    watched_since: time(usage.sinceMs),
-    watched_until: time(usage.untilMs),
+    watched_since: timeText(usage.sinceMs),
+    watched_until: timeText(usage.untilMs),
     last_gap: usage.gap?.reason,
     doubts: usage.doubts,
     warnings: usage.warnings,
@@ -205,7 +205,7 @@ function usageJson(usage: UsageAnalysis): Buffer {
     metrics: [...usage.unread, ...usage.used].map(metric),
     selectors: usage.selectors.map(({ selector, atMs, source }) => ({
       selector,
-      last_used: time(atMs),
+      last_used: timeText(atMs),
       source,
     })),
     relabel_configs: usage.dropRules,

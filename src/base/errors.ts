@@ -35,3 +35,8 @@ const CA_ADVICE = "add its CA to the system's store, or name it in SSL_CERT_FILE
 export function errorMessage(error: unknown): string {
   return String(error instanceof Error ? error.message : error).replace(NODE_CA_ADVICE, CA_ADVICE);
 }
+
+/** A connection to a host with several addresses fails with an error for each, and no message of its own. */
+export function firstErrorMessage(error: unknown): string {
+  return errorMessage(error instanceof AggregateError ? (error.errors[0] ?? error) : error);
+}

@@ -13,6 +13,7 @@
 
 import type { Registry } from "prom-client";
 import type { Clock } from "../base/clock.ts";
+import { within } from "../base/deadline.ts";
 import { errorMessage, OpError } from "../base/errors.ts";
 import type { Logger } from "../base/logger.ts";
 import type { Bucket } from "../objstore/bucket.ts";
@@ -152,21 +153,15 @@ export class BucketIndexes {
     const loaded = loading?.catch(() => undefined);
     const known = entry.index;
     const mustWait = ageMs >= refreshPeriodMs && nowMs - entry.triedAtMs < MOMENT_MS;
-    return loaded !== undefined && mustWait ? ((await this.#inAMoment(loaded)) ?? known) : known;
+    return loaded !== undefined && mustWait
+      ? ((await within(this.#deps.clock, MOMENT_MS, loaded)) ?? known)
+      : known;
   }
 
   /** The wall clock can be set back, and the monotonic one stops while the machine is suspended. */
   #ageMs({ loadedAt }: Entry): number {
     const { clock } = this.#deps;
     return Math.max(clock.nowMs() - loadedAt.wallMs, clock.monotonicMs() - loadedAt.monotonicMs);
-  }
-
-  async #inAMoment(loaded: Promise<BucketIndex | undefined>): Promise<BucketIndex | undefined> {
-    const { promise: late, resolve } = Promise.withResolvers<undefined>();
-    const timer = this.#deps.clock.after(MOMENT_MS, () => resolve(undefined));
-    const index = await Promise.race([loaded, late]);
-    timer.cancel();
-    return index;
   }
 
   #currentChanges(): { readonly text: string; readonly sinceMs: number } {
@@ -195,7 +190,7 @@ export class BucketIndexes {
     if (mustLoad && clock.monotonicMs() < this.#silentUntilMs) return known;
     const loaded = this.get(tenant).catch(() => undefined);
     if (!mustLoad) return (await loaded) ?? known;
-    const index = await this.#inAMoment(loaded);
+    const index = await within(this.#deps.clock, MOMENT_MS, loaded);
     if (index === undefined) this.#silentUntilMs = clock.monotonicMs() + SILENCE_MS;
     return index ?? known;
   }

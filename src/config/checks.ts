@@ -4,6 +4,7 @@
  */
 
 import { formatDuration } from "../base/duration.ts";
+import { tryParseJson } from "../base/parse-json.ts";
 import { splitUrl } from "../base/url-secrets.ts";
 import { addressesProblem } from "../cache/memcached-servers.ts";
 import { parseEndpoints } from "../cache/redis-client.ts";
@@ -135,13 +136,9 @@ function bucketFaults({ storage }: Config): Fault[] {
 /** S3 would say so hours later, at the first block. */
 function contextFaults(key: string, context: string): Fault[] {
   if (context === "") return [];
-  try {
-    const parsed: unknown = JSON.parse(context);
-    const isMap = typeof parsed === "object" && parsed !== null && !Array.isArray(parsed);
-    if (isMap && Object.values(parsed).every((value) => typeof value === "string")) return [];
-  } catch {
-    // Not even JSON.
-  }
+  const parsed = tryParseJson(context);
+  const isMap = typeof parsed === "object" && parsed !== null && !Array.isArray(parsed);
+  if (isMap && Object.values(parsed).every((value) => typeof value === "string")) return [];
   return [{ key, message: `'${context}' must be a JSON object of strings: {"team":"a"}` }];
 }
 

@@ -44,7 +44,7 @@ export function inside(directory: string, name: string): string {
   return directory.endsWith("/") ? directory + name : `${directory}/${name}`;
 }
 
-function put(root: Record<string, unknown>, place: readonly string[], value: unknown): void {
+export function put(root: Record<string, unknown>, place: readonly string[], value: unknown): void {
   let node = root;
   for (const key of place.slice(0, -1)) {
     node[key] ??= {};

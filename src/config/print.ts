@@ -1,8 +1,9 @@
 /** A configuration as YAML with Mimir's keys, for /config and -print.config. Secrets are stars. */
+
 import { Document, isCollection, isScalar, type Node, visit } from "yaml";
 import { whyInert } from "../base/options/option.ts";
 import type { Limits } from "../model/limits.ts";
-import { configValue, defaultConfig, inside } from "./defaults.ts";
+import { configValue, defaultConfig, inside, put } from "./defaults.ts";
 import type { PrintMode } from "./flags.ts";
 import { lastPart } from "./key-table.ts";
 import { type Config, type PlacedOption, placedOptions } from "./schema.ts";
@@ -104,13 +105,4 @@ function differsIn(config: Config): (placed: PlacedOption) => boolean {
 
 function equal(left: unknown, right: unknown): boolean {
   return JSON.stringify(left) === JSON.stringify(right);
-}
-
-function put(tree: Record<string, unknown>, path: readonly string[], value: unknown): void {
-  let node = tree;
-  for (const key of path.slice(0, -1)) {
-    node[key] ??= {};
-    node = node[key] as Record<string, unknown>;
-  }
-  node[path.at(-1) as string] = value;
 }

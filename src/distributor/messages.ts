@@ -4,6 +4,7 @@
  * contract, the words are ours.
  */
 
+import { timeText } from "../base/time-text.ts";
 import type { HaPair } from "../kernel/host/ha-pairs.ts";
 import type { SeriesProblem } from "../kernel/host/intake-answer.ts";
 import type { RejectCode } from "../kernel/host/intake-layout.ts";
@@ -51,10 +52,9 @@ function problemMetricText(problem: SeriesProblem): string {
 }
 
 /** Years far outside of what Date can say are printed as numbers. */
-function timeText(timestampMs: bigint): string {
-  const milliseconds = Number(timestampMs);
-  const printable = Math.abs(milliseconds) <= 8_640_000_000_000_000;
-  return printable ? `${timestampMs} (${new Date(milliseconds).toISOString()})` : `${timestampMs}`;
+function timestampText(timestampMs: bigint): string {
+  const time = timeText(Number(timestampMs), "");
+  return time === "" ? `${timestampMs}` : `${timestampMs} (${time})`;
 }
 
 function onlyAscii(text: string): string {
@@ -115,7 +115,7 @@ const PROBLEM_TEXTS: Readonly<Record<Exclude<RejectCode, HistogramCode>, Problem
     ),
   "too-far-in-future": (problem, limits) =>
     withLimit(
-      `received a sample too far in the future, timestamp: ${timeText(problem.timestampMs)}, metric: '${problemMetricText(problem)}'`,
+      `received a sample too far in the future, timestamp: ${timestampText(problem.timestampMs)}, metric: '${problemMetricText(problem)}'`,
       problem.code,
       "validation.create-grace-period",
     ) +
@@ -124,13 +124,13 @@ const PROBLEM_TEXTS: Readonly<Record<Exclude<RejectCode, HistogramCode>, Problem
       : ""),
   "too-far-in-past": (problem) =>
     withLimit(
-      `received a sample too far in the past, timestamp: ${timeText(problem.timestampMs)}, metric: '${problemMetricText(problem)}'`,
+      `received a sample too far in the past, timestamp: ${timestampText(problem.timestampMs)}, metric: '${problemMetricText(problem)}'`,
       problem.code,
       "validation.past-grace-period",
     ),
   "sample-duplicate-timestamp": (problem) =>
     withId(
-      `received more than one sample with the same timestamp in one series, the first of each was kept, timestamp: ${timeText(problem.timestampMs)}, series: '${problemSeriesText(problem)}'`,
+      `received more than one sample with the same timestamp in one series, the first of each was kept, timestamp: ${timestampText(problem.timestampMs)}, series: '${problemSeriesText(problem)}'`,
       problem.code,
     ),
   "native-histograms-disabled": (problem) =>
@@ -156,7 +156,7 @@ export function problemText(problem: SeriesProblem, limits: Limits): string {
   const { code, details } = problem;
   const [first, second] = details;
   if (!isHistogramCode(code)) return PROBLEM_TEXTS[code](problem, limits);
-  const text = `received a native histogram ${HISTOGRAM_CAUSES[code](first, second)}, timestamp: ${timeText(problem.timestampMs)}, series: '${problemSeriesText(problem)}'`;
+  const text = `received a native histogram ${HISTOGRAM_CAUSES[code](first, second)}, timestamp: ${timestampText(problem.timestampMs)}, series: '${problemSeriesText(problem)}'`;
   return code.startsWith("max-") || code.includes("not-reducible")
     ? withLimit(text, code, "validation.max-native-histogram-buckets")
     : withId(text, code);
@@ -171,7 +171,7 @@ const AFTER_FAILOVER =
 
 /** What an ingester did not store. `series` is its first series, as text. */
 export function rejectedText(rejected: RejectedSamples, tenant: string, series: string): string {
-  const affected = `, timestamp: ${timeText(BigInt(rejected.timestampMs))}, series: '${series}'`;
+  const affected = `, timestamp: ${timestampText(BigInt(rejected.timestampMs))}, series: '${series}'`;
   const prefix = `send data to ingesters: user=${tenant}: `;
   switch (rejected.reason) {
     case "sample-out-of-order":

@@ -1,8 +1,10 @@
 /** What the bucket gate needs from a data directory before its WAL is replayed. */
+
 import { createHash } from "node:crypto";
 import * as z from "zod";
 import type { FileSystem } from "../base/file-system.ts";
 import { unlessMissing } from "../base/own-files.ts";
+import { tryParseJson } from "../base/parse-json.ts";
 import type { TenantDeletions } from "../replication/adoption.ts";
 import type { bucketSection } from "../replication/bucket-gate.ts";
 import { discardFile } from "../tsdb/data-remover.ts";
@@ -22,21 +24,13 @@ export async function importBucketFiles(
     paths.map((path) => unlessMissing(files.readFile(path))),
   );
   if (buckets === undefined && name === undefined) return;
-  const { id = "none", earlier = [] } = history.safeParse(parseJson(buckets)).data ?? {};
+  const { id = "none", earlier = [] } = history.safeParse(tryParseJson(buckets)).data ?? {};
   const used = earlier.length > 0 ? earlier.map((one) => one.id) : id === "none" ? [] : [id];
   const ids = [...(section.value?.ids ?? []).filter((one) => !used.includes(one)), ...used];
   const registration = name && createHash("sha256").update(name).digest("hex").slice(0, 16);
   if (!(await section.set({ ids, registration: registration ?? section.value?.registration })))
     return;
   for (const path of paths) await discardFile(files, path);
-}
-
-function parseJson(bytes: Uint8Array | undefined): unknown {
-  try {
-    return JSON.parse(new TextDecoder().decode(bytes));
-  } catch {
-    return undefined;
-  }
 }
 
 /** Reports whether these deletions would remove a tenant's rules or local samples. `applied` has the IDs of those already done. */

@@ -2,11 +2,13 @@
  * Imports the marker files of releases 0.2.0 and 0.3.0 into the manifest (docs/internals/formats/manifest.md#earlier-releases). The
  * import is idempotent, because a crash may leave some of the files, and a rollback creates them again.
  */
+
 import { dirname } from "node:path";
 import * as z from "zod";
 import type { FileSystem } from "../base/file-system.ts";
 import type { Logger } from "../base/logger.ts";
 import { unlessMissing } from "../base/own-files.ts";
+import { tryParseJson } from "../base/parse-json.ts";
 import { ulidTimeMs } from "../base/ulid.ts";
 import { isUlid } from "../blocks/layout.ts";
 import { crc32c } from "../kernel/host/crc32c.ts";
@@ -134,11 +136,7 @@ function importSeen(
 }
 
 function parseSeen(text = ""): z.infer<typeof seenFile> | undefined {
-  try {
-    return seenFile.parse(JSON.parse(text));
-  } catch {
-    return undefined;
-  }
+  return seenFile.safeParse(tryParseJson(text)).data;
 }
 
 /** Parses a counter file. Returns 0 if it is missing, and undefined if it is corrupt. */

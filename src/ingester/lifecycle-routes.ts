@@ -2,6 +2,7 @@
 
 import type { FastifyInstance, FastifyRequest } from "fastify";
 import { OpError } from "../base/errors.ts";
+import { tryParseJson } from "../base/parse-json.ts";
 import { OPERATOR } from "../http/access.ts";
 import type { Lifecycler } from "./lifecycler.ts";
 
@@ -95,12 +96,7 @@ function isReadOnlyMode(mode: unknown): boolean {
 }
 
 function unregisterOf(body: unknown): boolean {
-  let parsed: unknown;
-  try {
-    parsed = JSON.parse(textOf(body));
-  } catch {
-    parsed = undefined;
-  }
+  const parsed = tryParseJson(textOf(body));
   const unregister = (parsed as { unregister?: unknown } | undefined | null)?.unregister;
   if (typeof unregister === "boolean") return unregister;
   throw new OpError(

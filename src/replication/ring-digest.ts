@@ -4,6 +4,7 @@
  */
 
 import type { Clock } from "../base/clock.ts";
+import { within } from "../base/deadline.ts";
 import { hashText } from "../ring/hash-text.ts";
 import type { RingView } from "../ring/ring-view.ts";
 import { quorumText } from "./state/quorums.ts";
@@ -81,11 +82,8 @@ export class RingCatchUp {
       return digest === own || peer.agreed === `${digest} ${own}`;
     };
     if (isCurrent()) return true;
-    const late = Promise.withResolvers<boolean>();
-    const timer = this.#deps.clock.after(FETCH_WAIT_MS, () => late.resolve(false));
-    const isFetched = await Promise.race([this.#fetch(instanceId, peer, digest), late.promise]);
-    timer.cancel();
-    return isFetched || isCurrent();
+    const fetched = this.#fetch(instanceId, peer, digest);
+    return (await within(this.#deps.clock, FETCH_WAIT_MS, fetched)) === true || isCurrent();
   }
 
   /** One at a time for each ingester. One that began for another digest may be too early. */

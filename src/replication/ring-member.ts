@@ -2,6 +2,7 @@
 
 import { must } from "../base/assert.ts";
 import type { Timer } from "../base/clock.ts";
+import { within } from "../base/deadline.ts";
 import { OpError } from "../base/errors.ts";
 import type { KvStore } from "../gossip/kv/kv-store.ts";
 import type { Watch } from "../gossip/kv/watchers.ts";
@@ -213,11 +214,8 @@ export class RingMember {
     await Promise.all([this.#file.settled, this.#notifyBriefly()]);
   }
 
-  async #notifyBriefly(): Promise<void> {
-    const late = Promise.withResolvers<void>();
-    const timer = this.#deps.clock.after(NOTIFY_WAIT_MS, late.resolve);
-    await Promise.race([this.#notify(), late.promise]);
-    timer.cancel();
+  #notifyBriefly(): Promise<void> {
+    return within(this.#deps.clock, NOTIFY_WAIT_MS, this.#notify());
   }
 
   /** One at a time; changes that come meanwhile share the next. */

@@ -1,5 +1,7 @@
 /** A sidecar's source as ring state (docs/internals/formats/sidecar.md). */
+
 import * as z from "zod";
+import { tryParseJson } from "../base/parse-json.ts";
 import type { Instance } from "../ring/instance.ts";
 import { type LabelRecord, type SidecarSource, sortedEntries } from "../rpc/sidecar.ts";
 import { type ReplicaState, stateOf } from "./state.ts";
@@ -46,9 +48,5 @@ export function sourceOf(instance: Pick<Instance, "id" | "metadata">): SidecarSo
 }
 
 function labelsIn(json: string): LabelRecord {
-  try {
-    return labelRecord.parse(JSON.parse(json));
-  } catch {
-    return {};
-  }
+  return labelRecord.safeParse(tryParseJson(json)).data ?? {};
 }

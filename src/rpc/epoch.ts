@@ -1,4 +1,5 @@
 import { OpError } from "../base/errors.ts";
+import { timeText } from "../base/time-text.ts";
 
 /**
  * Rejects a call meant for another registration epoch (`Instance.registeredAtMs`) of this ingester,
@@ -10,14 +11,9 @@ export function epochMismatch(expectedMs: number, ownMs: number | undefined): Op
   const own =
     ownMs === undefined
       ? "this process has not joined the ring yet"
-      : `this one registered at ${timeText(ownMs)}`;
+      : `this one registered at ${timeText(ownMs, String(ownMs))}`;
   return new OpError(
     "rpc-other-life",
-    `registration epoch mismatch: the call is for an ingester registered at ${timeText(expectedMs)}, but ${own}; gossip will update the caller's ring`,
+    `registration epoch mismatch: the call is for an ingester registered at ${timeText(expectedMs, String(expectedMs))}, but ${own}; gossip will update the caller's ring`,
   );
-}
-
-/** A peer's number may be out of Date's range. */
-function timeText(atMs: number): string {
-  return Math.abs(atMs) <= 8.64e15 ? new Date(atMs).toISOString() : String(atMs);
 }

@@ -2,6 +2,7 @@
 
 import { minOf } from "../base/arrays.ts";
 import type { Clock } from "../base/clock.ts";
+import { within } from "../base/deadline.ts";
 import { DEFAULT_RULE_OFFSET_MS } from "../model/limits/constants.ts";
 import { type SenderProgress, SILENT_PAUSES } from "../rpc/sender-progress.ts";
 import { type GroupPlan, tenantsReadBy } from "./plan.ts";
@@ -80,12 +81,9 @@ export class Senders {
         backlogMs: Math.min(backlogMs, one.backlogMs ?? Infinity),
       };
     };
-    const late = Promise.withResolvers<void>();
-    const timer = clock.after(ANSWER_MS, late.resolve);
     // A failure starts no wait. Ingesters of release 0.4.0 lack the call.
     const calls = Promise.allSettled(senderProgress(tenant).map((call) => call.then(add)));
-    await Promise.race([calls, late.promise]);
-    timer.cancel();
+    await within(clock, ANSWER_MS, calls);
     clock.after(SHARED_MS, () => void this.#calls.delete(tenant));
     return merged;
   }

@@ -1,4 +1,5 @@
 /** A group's state in the form of the rules API. */
+import { timeText } from "../base/time-text.ts";
 import { type Work } from "../base/work.ts";
 import { type Expr, inputsOf } from "../promql/syntax/ast.ts";
 import { printLine } from "../promql/syntax/printer.ts";
@@ -46,7 +47,7 @@ export function* groupStatus(
     rules: statuses,
     interval: plan.intervalMs / 1000,
     limit: plan.limit,
-    lastEvaluation: timeText(last?.timeMs),
+    lastEvaluation: timeOrNever(last?.timeMs),
     evaluationTime: (last?.durationMs ?? 0) / 1000,
     sourceTenants: group.sourceTenants,
     ...(missed > 0 && { missedEvaluations: missed }),
@@ -67,7 +68,7 @@ function* ruleStatus(
     labels: recordOfLabels(rule.labels),
     health: last === undefined ? "unknown" : last.error === undefined ? "ok" : "err",
     lastError: last?.error ?? "",
-    lastEvaluation: timeText(last?.timeMs),
+    lastEvaluation: timeOrNever(last?.timeMs),
     evaluationTime: (last?.durationMs ?? 0) / 1000,
     ...(warnings.length > 0 && { warnings }),
     ...(hasSelector && last?.fetchedSeries === 0 && { matchesNoSeries: true as const }),
@@ -104,8 +105,8 @@ function alertStatus(alert: StoredAlert): AlertStatus {
     labels: recordOfLabels(alert.labels),
     annotations: recordOfLabels(alert.annotations),
     state: alert.firedAtMs === undefined ? "pending" : "firing",
-    activeAt: timeText(alert.activeAtMs),
-    ...(keepFiringSinceMs !== undefined && { keepFiringSince: timeText(keepFiringSinceMs) }),
+    activeAt: timeOrNever(alert.activeAtMs),
+    ...(keepFiringSinceMs !== undefined && { keepFiringSince: timeOrNever(keepFiringSinceMs) }),
     value: alert.value,
   };
 }
@@ -136,8 +137,8 @@ function selects(expr: Expr): boolean {
   return kind === "vector-selector" || kind === "matrix-selector" || inputsOf(expr).some(selects);
 }
 
-function timeText(timeMs: number | undefined): string {
-  return timeMs === undefined ? NEVER : new Date(timeMs).toISOString();
+function timeOrNever(timeMs: number | undefined): string {
+  return timeMs === undefined ? NEVER : timeText(timeMs);
 }
 
 export function unreadWarning(groups: number): string {

@@ -10,8 +10,10 @@
  * The list of uploaded blocks is that of Thanos, in the directory of Prometheus, so a sidecar of Thanos can be replaced by this one and the
  * other way round.
  */
+
 import type { Registry } from "prom-client";
 import { type Clock, every, type Timer } from "../base/clock.ts";
+import { within } from "../base/deadline.ts";
 import { errorMessage, OpError } from "../base/errors.ts";
 import { Turns } from "../base/turns.ts";
 import { Shipper } from "../blocks/shipper.ts";
@@ -264,10 +266,7 @@ export class Sidecar {
       .finally(() => {
         labelled.claiming = undefined;
       });
-    const { promise: late, resolve } = Promise.withResolvers<void>();
-    const timer = clock.after(CLAIM_WAIT_MS, resolve);
-    await Promise.race([labelled.claiming, late]);
-    timer.cancel();
+    await within(clock, CLAIM_WAIT_MS, labelled.claiming);
   }
 
   async #claim(labelled: Labelled, uploadsUntilMs: number): Promise<Standing> {

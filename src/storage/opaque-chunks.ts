@@ -2,8 +2,10 @@
  * Opaque chunks are those of other programs that this version cannot decode: later encodings of Prometheus, and Thanos' aggregates
  * of native histograms. They may be copied or dropped whole. Code that needs their samples must say so instead of skipping them.
  */
+
 import { OpError } from "../base/errors.ts";
 import { decodeText } from "../base/short-text.ts";
+import { timeText } from "../base/time-text.ts";
 import { formatLabels, type Label } from "../model/labels.ts";
 import { CHUNK_ENCODING, type EncodedSeriesSet, isSampleEncoding } from "./encoded-series.ts";
 
@@ -78,11 +80,6 @@ export function describeOpaqueChunk(set: EncodedSeriesSet, chunk: number): strin
   const subject = hasLabels ? `series ${formatSeries(set, series)}` : "a selected series";
   const range = `${timeText(set.chunkMinTimesMs[chunk] as number)} to ${timeText(set.chunkMaxTimesMs[chunk] as number)}`;
   return `${subject} has a chunk from ${range} with unsupported encoding ${encoding} (${ENCODING_NAMES[encoding] ?? "unknown"})`;
-}
-
-function timeText(timeMs: number): string {
-  const date = new Date(timeMs);
-  return Number.isNaN(date.getTime()) ? `${timeMs} ms` : date.toISOString();
 }
 
 /** The first chunk in the time range that the kernel cannot turn into samples. */

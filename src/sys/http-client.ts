@@ -1,5 +1,5 @@
 /** HTTP as a client, for the tools: small requests, whole answers, one timeout for both. */
-import { errorMessage } from "../base/errors.ts";
+import { firstErrorMessage } from "../base/errors.ts";
 
 export interface HttpClient {
   /** Rejects with an Error that says why, if no whole answer comes. Any status is an answer, also a redirect. */
@@ -83,7 +83,7 @@ export class UndiciClient implements HttpClient, HttpByteClient {
       });
       return { status: statusCode, body: (await readBytes(body)).toString("utf8") };
     } catch (error) {
-      throw new Error(reasonOf(error), { cause: error });
+      throw new Error(firstErrorMessage(error), { cause: error });
     } finally {
       await dispatcher?.destroy();
     }
@@ -101,7 +101,7 @@ export class UndiciClient implements HttpClient, HttpByteClient {
       const contentType = String(headers["content-type"] ?? "");
       return { status: statusCode, contentType, body: await readBytes(body) };
     } catch (error) {
-      throw new Error(reasonOf(error), { cause: error });
+      throw new Error(firstErrorMessage(error), { cause: error });
     }
   }
 }
@@ -116,9 +116,4 @@ async function readBytes(body: AsyncIterable<Uint8Array>): Promise<Buffer> {
     parts.push(part);
   }
   return Buffer.concat(parts);
-}
-
-/** Of a host with several addresses, what the first of them said. */
-function reasonOf(error: unknown): string {
-  return errorMessage(error instanceof AggregateError ? (error.errors[0] ?? error) : error);
 }

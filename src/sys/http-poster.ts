@@ -1,8 +1,9 @@
 /** POST requests to other services over kept-alive connections, with TLS settings and a proxy. */
+
 import type { SecureVersion } from "node:tls";
 import { LRUCache } from "lru-cache";
 import type { Dispatcher } from "undici";
-import { errorMessage } from "../base/errors.ts";
+import { firstErrorMessage } from "../base/errors.ts";
 import { untilAborted } from "../base/until-aborted.ts";
 
 export interface HttpPoster {
@@ -86,7 +87,7 @@ function failingOnHangUp(pool: Dispatcher): Dispatcher {
   return Object.assign(pool, {
     connect: (options: Dispatcher.ConnectOptions) =>
       connect(options).catch((cause: unknown) => {
-        throw new Error(`no tunnel through the proxy: ${firstMessage(cause)}`, { cause });
+        throw new Error(`no tunnel through the proxy: ${firstErrorMessage(cause)}`, { cause });
       }),
   });
 }
@@ -104,11 +105,6 @@ async function textOf(body: AsyncIterable<Uint8Array>): Promise<string> {
     // The status has already said what became of the request.
   }
   return Buffer.concat(parts).toString("utf8", 0, BODY_BYTES_MAX);
-}
-
-/** A host with several addresses fails with an error for each, and no message of its own. */
-function firstMessage(error: unknown): string {
-  return errorMessage(error instanceof AggregateError ? (error.errors[0] ?? error) : error);
 }
 
 export class UndiciPoster implements HttpPoster {
@@ -140,7 +136,7 @@ export class UndiciPoster implements HttpPoster {
         dateMs: parseDate(String(headers["date"])),
       };
     } catch (error) {
-      throw new Error(firstMessage(error), { cause: error });
+      throw new Error(firstErrorMessage(error), { cause: error });
     }
   }
 

@@ -1,10 +1,11 @@
 /** Memory of the threads that write blocks. Their jobs go from one read or write to the next, so that is where it is looked after. */
-import { getHeapStatistics } from "node:v8";
+
 import type { FileHandle, OpenOptions } from "../base/file-system.ts";
 import { SpareMemory } from "../base/spare-memory.ts";
 import { collectGarbage, youngGarbageCollector } from "./collect-garbage.ts";
 import { NodeFileSystem } from "./node-file-system.ts";
 import { anonymousBytes, memoryBytes } from "./process-limits.ts";
+import { allocatedBytes } from "./thread-heap.ts";
 
 /** V8 by itself lets 64 MB of buffers gather, or half of what is alive. */
 const GARBAGE_BYTES_MAX = memoryBytes() / 24;
@@ -26,7 +27,7 @@ export class JobFileSystem extends NodeFileSystem {
   /** Told what the thread holds when that has changed, and how much of it is a buffer not yet read into. It may throw to end the job. */
   onUse: ((heldBytes: number, untouchedBytes: number) => void) | undefined;
   /** What it held after the last job. */
-  #baseBytes = heldBytes();
+  #baseBytes = allocatedBytes();
   /** The least that it has held since the last collection. */
   #leastBytes = Infinity;
   #toldBytes = 0;
@@ -53,11 +54,12 @@ export class JobFileSystem extends NodeFileSystem {
 
   /** After a job, whose garbage would stay as long as the thread. */
   release(): void {
-    if (heldBytes() - this.#baseBytes >= GARBAGE_BYTES_MAX / 2) this.#baseBytes = this.#collect();
+    if (allocatedBytes() - this.#baseBytes >= GARBAGE_BYTES_MAX / 2)
+      this.#baseBytes = this.#collect();
   }
 
   #check(untouchedBytes: number): void {
-    let bytes = heldBytes();
+    let bytes = allocatedBytes();
     // A major collection also discards optimised code, so most garbage should go young.
     this.#noteGarbage(YOUNG_FACTOR * Math.max(0, bytes - this.#lastBytes));
     this.#lastBytes = bytes;
@@ -70,12 +72,7 @@ export class JobFileSystem extends NodeFileSystem {
 
   #collect(): number {
     collectGarbage("regular");
-    this.#leastBytes = heldBytes();
+    this.#leastBytes = allocatedBytes();
     return this.#leastBytes;
   }
-}
-
-function heldBytes(): number {
-  const heap = getHeapStatistics();
-  return heap.used_heap_size + heap.external_memory;
 }

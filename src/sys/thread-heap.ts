@@ -49,7 +49,7 @@ export function hasRoomFor(bytes: number): boolean {
   return fits();
 }
 
-function allocatedBytes(): number {
+export function allocatedBytes(): number {
   const heap = getHeapStatistics();
   return heap.used_heap_size + heap.external_memory;
 }

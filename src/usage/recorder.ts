@@ -1,5 +1,7 @@
 /** Records which metrics this process reads, and merges that into the bucket (docs/internals/formats/metric-usage.md). */
+
 import { type Clock, every, type Timer } from "../base/clock.ts";
+import { within } from "../base/deadline.ts";
 import type { Logger } from "../base/logger.ts";
 import { mapConcurrently } from "../base/map-concurrently.ts";
 import type { Random } from "../base/random.ts";
@@ -121,14 +123,14 @@ export class UsageRecorder {
       this.#hasResponded = true;
     });
     // The start has already waited for a bucket that cannot be listed.
-    if (deletedTenants.isCurrent) await this.#briefly(first);
+    if (deletedTenants.isCurrent) await within(this.#deps.clock, WAIT_MS, first);
     this.#timer = every(clock, SAVE_PERIOD_MS, () => this.#round(false));
   }
 
   /** After the last query. If the bucket is slow, the others take this for a crash. */
   async stop(): Promise<void> {
     this.#timer?.cancel();
-    if (this.#hasResponded) await this.#briefly(this.#round(true));
+    if (this.#hasResponded) await within(this.#deps.clock, WAIT_MS, this.#round(true));
     this.#stopped.abort();
   }
 
@@ -288,13 +290,6 @@ export class UsageRecorder {
     const state = isWritten ? "written" : "saved";
     for (const { recent, seenMs } of unsaved) if (recent.atMs === seenMs) recent.state = state;
     if (lost !== undefined) lost.state = state;
-  }
-
-  async #briefly(work: Promise<void>): Promise<void> {
-    const late = Promise.withResolvers<void>();
-    const timer = this.#deps.clock.after(WAIT_MS, late.resolve);
-    await Promise.race([work, late.promise]);
-    timer.cancel();
   }
 
   #onBucketClock({ atMs, source }: RecentUse): Use {

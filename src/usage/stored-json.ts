@@ -1,6 +1,8 @@
 /** Reads and conditionally rewrites the JSON objects of docs/internals/formats/metric-usage.md. */
+
 import { Buffer } from "node:buffer";
 import type * as z from "zod";
+import { tryParseJson } from "../base/parse-json.ts";
 import type { Bucket } from "../objstore/bucket.ts";
 
 export const VERSION = 1;
@@ -29,7 +31,7 @@ export async function readStored<Value>(
   if (attributes.sizeBytes > OBJECT_BYTES_MAX) return { kind: "corrupt", ...attributes };
   const bytes = await bucket.get(key, OBJECT_BYTES_MAX, signal);
   if (bytes === undefined) return { kind: "missing" };
-  const json = parseJson(bytes);
+  const json = tryParseJson(bytes) as { readonly version?: unknown } | null | undefined;
   const version = Number(json?.version);
   if (version > VERSION) throw new Error(`${key} has version ${version}, from a later release`);
   const { data } = schema.safeParse(json);
@@ -54,12 +56,4 @@ export async function updateStored<Value>(
     if (await bucket.putIf(key, Buffer.from(JSON.stringify(next)), stored.etag)) return true;
   }
   throw new Error(`other members keep changing ${key}`);
-}
-
-function parseJson(bytes: Uint8Array): { readonly version?: unknown } | null {
-  try {
-    return JSON.parse(new TextDecoder().decode(bytes)) as { readonly version?: unknown } | null;
-  } catch {
-    return null;
-  }
 }

@@ -155,7 +155,7 @@ function columnOf(parts: readonly Uint8Array[]): ByteColumn {
   return { bytes: Buffer.concat(parts), offsets: offsetsOf(parts) };
 }
 
-function offsetsOf(parts: readonly { readonly length: number }[]): Uint32Array {
+export function offsetsOf(parts: readonly { readonly length: number }[]): Uint32Array {
   const offsets = new Uint32Array(parts.length + 1);
   for (const [at, { length }] of parts.entries()) offsets[at + 1] = (offsets[at] ?? 0) + length;
   return offsets;

@@ -2,7 +2,9 @@
  * Decides what is marked, restored and deleted in the bucket (docs/internals/compactor.md). Pure: the bucket's state, the settings and the time
  * go in, and actions with their reason and evidence come out. `executor.ts` carries them out.
  */
+
 import { maxOf, minOf, pushAll } from "../../base/arrays.ts";
+import { timeText } from "../../base/time-text.ts";
 import { filesId, type ListedBlock } from "../../blocks/block-listing.ts";
 import type { EmptiedBlock, PartialBlock } from "../../blocks/bucket-index.ts";
 import { contentsOf } from "../../blocks/content.ts";
@@ -446,8 +448,4 @@ function expirationOf({ cause }: StoredMark): Expiration | undefined {
 
 export function sizeOf({ files }: ListedBlock): number {
   return files.values().reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
-}
-
-export function timeText(timeMs: number): string {
-  return new Date(timeMs).toJSON() ?? `${timeMs} ms`;
 }

@@ -1,10 +1,11 @@
 /** The planner's part for a tenant that is being deleted. */
+import { timeText } from "../../base/time-text.ts";
 import type { TenantListing } from "../../blocks/block-listing.ts";
 import type { CompactorOptions } from "../options.ts";
 import type { TenantAction } from "./actions.ts";
 import type { Times } from "./clock-check.ts";
 import type { Dated } from "./mark-ages.ts";
-import { type DeletionPlan, isOfTheFuture, sizeOf, startupHold, timeText } from "./planner.ts";
+import { type DeletionPlan, isOfTheFuture, sizeOf, startupHold } from "./planner.ts";
 import type { StoredTenantDeletion } from "./tenant-mark.ts";
 
 export interface TenantDeletionPlan extends Pick<DeletionPlan, "pending" | "doubts"> {

@@ -187,7 +187,7 @@ class WindowPlanner {
 
 type TimeRange = Pick<BlockMeta, "minTimeMs" | "maxTimeMs">;
 
-function windowStart({ minTimeMs }: BlockMeta, rangeMs: number): number {
+export function windowStart({ minTimeMs }: TimeRange, rangeMs: number): number {
   return Math.floor(minTimeMs / rangeMs) * rangeMs;
 }
 

@@ -2,11 +2,13 @@
  * Lossless copies are merged into aligned windows of up to 32 days, so that long queries read few blocks. A merged copy is never
  * edited: it is split until the day that has to change is a block of its own, and merged again when its window is at rest.
  */
+
 import { maxOf, minOf } from "../../base/arrays.ts";
 import { EDIT_HINT } from "../../blocks/copy-of.ts";
 import { INDEX_FILE } from "../../blocks/layout.ts";
 import { type BlockMeta, RESOLUTIONS_MS } from "../../tsdb/block/block-meta.ts";
 import type { CompactionOptions } from "./compactions.ts";
+import { windowStart } from "./compactions.ts";
 import { dayCopiesOf } from "./day-copies.ts";
 import { type BlockRange, type DeletionPolicy, isPending } from "./edits.ts";
 import type { Retention } from "./expiry.ts";
@@ -123,8 +125,4 @@ export function rangeOf(members: readonly BlockRange[]): BlockRange {
 
 function indexBytes({ thanos }: BlockMeta): number {
   return thanos?.files.find(({ path }) => path === INDEX_FILE)?.sizeBytes ?? 0;
-}
-
-function windowStart({ minTimeMs }: BlockRange, rangeMs: number): number {
-  return Math.floor(minTimeMs / rangeMs) * rangeMs;
 }

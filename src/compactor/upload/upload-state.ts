@@ -1,6 +1,8 @@
 /** How far an upload is, kept in the block's folder in Mimir's files so that any compactor can go on with it. */
+
 import * as z from "zod";
 import { CorruptionError, OpError } from "../../base/errors.ts";
+import { tryParseJson } from "../../base/parse-json.ts";
 import { foldersWithBlock } from "../../blocks/block-listing.ts";
 import { blockFile, UPLOADING_META_FILE, VALIDATION_FILE } from "../../blocks/layout.ts";
 import type { Bucket } from "../../objstore/bucket.ts";
@@ -73,11 +75,7 @@ function decodeMeta(bytes: Uint8Array, key: string): BlockMeta | undefined {
 }
 
 function decodeValidation(bytes: Uint8Array): z.infer<typeof validation> | undefined {
-  try {
-    return validation.parse(JSON.parse(Buffer.from(bytes).toString()));
-  } catch {
-    return undefined;
-  }
+  return validation.safeParse(tryParseJson(Buffer.from(bytes).toString())).data;
 }
 
 export async function writeValidation(

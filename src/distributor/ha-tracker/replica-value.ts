@@ -19,6 +19,7 @@ import { PacketReader } from "../../gossip/codec/packet-reader.ts";
 import { ProtocolError } from "../../gossip/codec/protocol-error.ts";
 import type { ValueType } from "../../gossip/kv/value-type.ts";
 import { crc32c } from "../../kernel/host/crc32c.ts";
+import { compareText } from "../../ring/instance.ts";
 
 export interface ElectedReplica {
   readonly replica: string;
@@ -106,11 +107,6 @@ function compare(left: ElectedReplica, right: ElectedReplica): number {
     left.deletedAtMs - right.deletedAtMs ||
     left.electedChanges - right.electedChanges
   );
-}
-
-/** In an order that is the same on every machine. */
-function compareText(left: string, right: string): number {
-  return left < right ? -1 : left > right ? 1 : 0;
 }
 
 function encode(value: ElectedReplica): Uint8Array {

@@ -2,10 +2,12 @@
  * What `CloudBucket` needs of a vendor's SDK. Each call is one attempt. It rejects with a `Refusal` if an
  * operator has to act, and with any other error if another attempt may help.
  */
+
 import { createHash } from "node:crypto";
 import type { Readable } from "node:stream";
 import type { ByteSource } from "../../base/byte-source.ts";
 import type { Clock } from "../../base/clock.ts";
+import { within } from "../../base/deadline.ts";
 import { errorMessage } from "../../base/errors.ts";
 import type { FileSystem } from "../../base/file-system.ts";
 import type { Random } from "../../base/random.ts";
@@ -147,13 +149,13 @@ export function connectionFailure(error: unknown, keys: string): unknown {
 
 /** The SDKs would wait for a token server for ever. */
 export async function inTime<T>(clock: Clock, timeoutMs: number, token: Promise<T>): Promise<T> {
-  const late = Promise.withResolvers<never>();
-  const timer = clock.after(timeoutMs, () => late.reject(new Error("the token request timed out")));
-  try {
-    return await Promise.race([token, late.promise]);
-  } finally {
-    timer.cancel();
-  }
+  const arrived = await within(
+    clock,
+    timeoutMs,
+    token.then((value) => ({ value })),
+  );
+  if (arrived === undefined) throw new Error("the token request timed out");
+  return arrived.value;
 }
 
 export const CLOCK_SKEW: string =

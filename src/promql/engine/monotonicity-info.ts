@@ -1,4 +1,5 @@
 /** The info about classic buckets whose counts fall. It has figures, which are added up over the splits of a query. */
+import { secondText } from "../../base/time-text.ts";
 import { formatShort, parseFloatGo } from "../syntax/go-text.ts";
 
 export const MONOTONICITY_INFO =
@@ -35,7 +36,7 @@ export function repairsText(repairs: Repairs): string {
   const { minBound, maxBound, maxDifference, samples, fromMs, toMs } = repairs;
   return (
     `, from buckets ${formatShort(minBound)} to ${formatShort(maxBound)}, with a max diff of ${twoDigits(maxDifference)}` +
-    `, over ${samples} samples from ${timeText(fromMs)} to ${timeText(toMs)}`
+    `, over ${samples} samples from ${clampedTime(fromMs)} to ${clampedTime(toMs)}`
   );
 }
 
@@ -51,9 +52,8 @@ function twoDigits(value: number): string {
 /** Of a JavaScript date; `@` allows more. */
 const TIME_MAX_MS = 8.64e15;
 
-function timeText(timeMs: number): string {
-  const date = new Date(Math.max(-TIME_MAX_MS, Math.min(timeMs, TIME_MAX_MS)));
-  return date.toISOString().replace(/\.\d+Z$/, "Z");
+function clampedTime(timeMs: number): string {
+  return secondText(Math.max(-TIME_MAX_MS, Math.min(timeMs, TIME_MAX_MS)));
 }
 
 const WITH_FIGURES =

@@ -3,6 +3,7 @@
  * `explainPlan` gives it as a tree for programs, `explainText` (explain-text.ts) makes lines of that.
  */
 
+import { timeText } from "../../base/time-text.ts";
 import type { Binary, Call, Expr, Subquery, VectorSelector } from "../syntax/ast.ts";
 import { isSetOp, unwrapParens } from "../syntax/ast.ts";
 import { functionInfo } from "../syntax/functions.ts";
@@ -64,8 +65,8 @@ export function explainPlan(plan: QueryPlan): ExplainedPlan {
   const { options, grid, isInstant, selectors, parts } = plan;
   const readers = new Map([...parts].map(([selector, { index }]) => [index, selector]));
   return {
-    start: timeText(options.startMs),
-    end: timeText(options.endMs),
+    start: timeOrSeconds(options.startMs),
+    end: timeOrSeconds(options.endMs),
     ...(isInstant ? {} : { step: durationText(options.stepMs) }),
     steps: grid.count,
     tree: new Explainer(plan).explain(plan.expr, grid),
@@ -77,17 +78,16 @@ function explainRead(plan: SelectorPlan, reader: VectorSelector | undefined): Ex
   const { minTimeMs, maxTimeMs, labelsWanted, hints } = plan;
   return {
     selector: reader === undefined ? "" : selectorText(reader),
-    start: timeText(minTimeMs),
-    end: timeText(maxTimeMs),
+    start: timeOrSeconds(minTimeMs),
+    end: timeOrSeconds(maxTimeMs),
     ...(labelsWanted === undefined ? {} : { labels: labelsWanted }),
     resolution: hints.resolutionMaxMs === 0 ? "raw" : durationText(hints.resolutionMaxMs),
   };
 }
 
 /** RFC 3339 as far as the calendar goes, then seconds. */
-function timeText(timeMs: number): string {
-  const date = new Date(timeMs);
-  return Number.isNaN(date.getTime()) ? `${timeMs / 1000}` : date.toISOString();
+function timeOrSeconds(timeMs: number): string {
+  return timeText(timeMs, `${timeMs / 1000}`);
 }
 
 const INPUT = "…";

@@ -8,6 +8,7 @@
 import { Buffer } from "node:buffer";
 import { createHash } from "node:crypto";
 import { OpError } from "../../base/errors.ts";
+import { tryParseJson } from "../../base/parse-json.ts";
 import { SharedWork } from "../../base/shared-work.ts";
 import { TIME_MIN_MS } from "../../http/time-parameter.ts";
 import type { Limits } from "../../model/limits.ts";
@@ -196,9 +197,5 @@ function isValidList(
 
 /** Undefined if corrupt. */
 function readEntry(entry: Uint8Array): StoredList | undefined {
-  try {
-    return JSON.parse(Buffer.from(entry).toString()) as StoredList;
-  } catch {
-    return undefined;
-  }
+  return tryParseJson(Buffer.from(entry).toString()) as StoredList | undefined;
 }

@@ -3,6 +3,7 @@
  * samples would keep it, so it is sent the newest sample that its peers have before it gets the push. The push carries each
  * series' interval, which a new owner cannot tell from that one sample.
  */
+import { within } from "../../base/deadline.ts";
 import { errorMessage, OpError } from "../../base/errors.ts";
 import { untilAborted } from "../../base/until-aborted.ts";
 import type { Member } from "../../ring/ring-view.ts";
@@ -117,14 +118,12 @@ async function untilRead(
 ): Promise<void> {
   const quorum = new ReadQuorum(reads);
   const enough = Promise.withResolvers<void>();
-  const timer = clock.after(SHARING_MS_MAX, enough.resolve);
   const ended = reads.ask.map(async (member) => {
     if (await lookups.get(member.instance.id)?.catch(() => undefined)) quorum.answered(member);
     else quorum.failed(member);
     if (quorum.verdict === "enough") enough.resolve();
   });
-  await Promise.race([enough.promise, Promise.all(ended)]);
-  timer.cancel();
+  await within(clock, SHARING_MS_MAX, Promise.race([enough.promise, Promise.all(ended)]));
 }
 
 /** Resolves when the steps of a quorum have succeeded. */

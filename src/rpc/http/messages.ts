@@ -2,6 +2,7 @@
 
 import * as z from "zod";
 import { OpError } from "../../base/errors.ts";
+import { tryParseJson } from "../../base/parse-json.ts";
 import { QUERY_SHARDS_MAX } from "../../storage/series-shard.ts";
 
 export const count = z.int().nonnegative();
@@ -43,11 +44,7 @@ export function encodeFailure({ code, message, data }: Failure): string {
 
 /** Undefined if the body is not an RPC error, for example a proxy's. */
 export function decodeFailure(body: Buffer): Failure | undefined {
-  try {
-    return failure.safeParse(JSON.parse(body.toString("utf8"))).data;
-  } catch {
-    return undefined;
-  }
+  return failure.safeParse(tryParseJson(body.toString("utf8"))).data;
 }
 
 function withoutBigInts(_key: string, value: unknown): unknown {

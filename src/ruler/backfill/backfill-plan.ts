@@ -1,7 +1,9 @@
 /** Which rules a backfill evaluates, in which order, and at which times. */
+
 import { createHash } from "node:crypto";
 import { formatDuration, parseDurationMs } from "../../base/duration.ts";
 import { OpError } from "../../base/errors.ts";
+import { timeText } from "../../base/time-text.ts";
 import { parseTimeMs } from "../../http/time-parameter.ts";
 import { maySelect, selectorsOf } from "../eval/rule-inputs.ts";
 import { evaluationTimeMs, type GroupPlan } from "../plan.ts";
@@ -26,10 +28,6 @@ export function accepted(doubt: string | undefined, isAllowed: boolean): string[
   throw refusal(
     `${doubt}; start later, or accept such results with --allow-expired (allow_expired)`,
   );
-}
-
-export function timeText(timeMs: number): string {
-  return new Date(timeMs).toISOString();
 }
 
 /**

@@ -1,7 +1,9 @@
 /** Evaluates recording rules at past times with the live ruler's evaluator, and keeps what it would write. */
+
 import { Registry } from "prom-client";
 import { OpError } from "../../base/errors.ts";
 import type { ProcessMemory } from "../../base/process-memory.ts";
+import { timeText } from "../../base/time-text.ts";
 import { isApproximateNote } from "../../promql/engine/approximate.ts";
 import type { HiddenSamples } from "../../query/vector-service.ts";
 import type { RejectedSamples } from "../../rpc/ingester.ts";
@@ -14,7 +16,6 @@ import { TenantMetrics } from "../metrics.ts";
 import type { GroupPlan } from "../plan.ts";
 import { quoted } from "../rules/subject.ts";
 import type { Rule } from "../rules/types.ts";
-import { timeText } from "./backfill-plan.ts";
 import { laterSamples } from "./later-rules.ts";
 import { SampleBuffer } from "./sample-buffer.ts";
 

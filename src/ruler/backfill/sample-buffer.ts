@@ -1,4 +1,5 @@
 /** The samples of one step of a backfill, until they are written as a block. */
+
 import { ByteWriter } from "../../base/byte-writer.ts";
 import { compareText } from "../../base/text-order.ts";
 import { compareLabels, type Labels } from "../../model/labels.ts";
@@ -6,6 +7,7 @@ import type { EncodedSeriesSet } from "../../storage/encoded-series.ts";
 import { SampleCodec, type Samples, type TypedChunk } from "../../tsdb/block/sample-codec.ts";
 import type { SeriesSource } from "../../tsdb/block/series-source.ts";
 import { encodeHistogram, STALE_BITS } from "../../wire/histogram.ts";
+import { offsetsOf } from "../../write/series.ts";
 import { labelsKey } from "../eval/label-sets.ts";
 import type { Point } from "../eval/rule-io.ts";
 
@@ -141,10 +143,4 @@ function columnsOf({ timesMs, values, others }: BufferedSeries): Samples {
     offsets[at + 1] = messages.length;
   }
   return { ...floats, histograms: { offsets, bytes: messages.written } };
-}
-
-function offsetsOf(parts: readonly { readonly length: number }[]): Uint32Array {
-  const offsets = new Uint32Array(parts.length + 1);
-  for (const [at, { length }] of parts.entries()) offsets[at + 1] = (offsets[at] ?? 0) + length;
-  return offsets;
 }

@@ -1,4 +1,5 @@
 /** Queries as both pages show them. */
+import { timeText } from "../../base/time-text.ts";
 import { durationText } from "../../promql/syntax/printer.ts";
 import type { WindowedQuery } from "../../query/window.ts";
 import { formatDuration, formatTime } from "../format.ts";
@@ -39,7 +40,7 @@ function exploreSearch({ tenant, request: { query, startMs, endMs, stepMs } }: S
 
 /** "" for what no calendar has: Explore then shows the last hour. */
 function isoTime(timeMs: number): string {
-  return Math.abs(timeMs) <= 8.64e15 ? new Date(timeMs).toISOString() : "";
+  return timeText(timeMs, "");
 }
 
 /** "1d, every 1m". */

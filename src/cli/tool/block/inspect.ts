@@ -1,6 +1,7 @@
 /** `muninn tool block inspect`: what is in a block, and what takes the room. */
 
 import { formatDuration } from "../../../base/duration.ts";
+import { timeText } from "../../../base/time-text.ts";
 import type { Block } from "../../../tsdb/block/block.ts";
 import { isLossless } from "../../../tsdb/block/lossless.ts";
 import type { CommandMachine } from "../../command.ts";
@@ -57,11 +58,6 @@ function metaLines({ meta }: Block): string[] {
     `chunks      ${stats.numChunks}`,
     `samples     ${stats.numSamples}`,
   ];
-}
-
-function timeText(timeMs: number): string {
-  const date = new Date(timeMs);
-  return Number.isNaN(date.getTime()) ? `${timeMs} ms` : date.toISOString();
 }
 
 function sizeRows(block: Block): string[][] {

@@ -1,6 +1,7 @@
 /** `muninn tool bucket ls`: tenants, or the blocks of one. */
 
 import { formatDuration } from "../../../base/duration.ts";
+import { timeText } from "../../../base/time-text.ts";
 import type { IndexedBlock } from "../../../blocks/bucket-index.ts";
 import { NO_COMPACT_MARK_FILE, NO_DOWNSAMPLE_MARK_FILE } from "../../../blocks/layout.ts";
 import { listTenants } from "../../../blocks/tenants.ts";
@@ -83,8 +84,8 @@ function tenantRow({ tenant, index, listed, partial, damaged }: TenantBlocks): R
     texts: [
       tenant,
       String(blocks.length),
-      timeText(fromMs),
-      timeText(untilMs),
+      minuteText(fromMs),
+      minuteText(untilMs),
       formatBytes(sizeBytes),
       ...counts.map(String),
     ],
@@ -122,8 +123,8 @@ function blockRows({ index, listed }: TenantBlocks, nowMs: number): Row[] {
     return {
       texts: [
         block.ulid,
-        timeText(block.minTimeMs),
-        timeText(block.maxTimeMs),
+        minuteText(block.minTimeMs),
+        minuteText(block.maxTimeMs),
         resolutionText(block),
         String(block.compactionLevel),
         block.compactorShardId,
@@ -154,13 +155,12 @@ function blockRows({ index, listed }: TenantBlocks, nowMs: number): Row[] {
 }
 
 /** Blocks begin and end with minutes. */
-function timeText(timeMs: number): string {
+function minuteText(timeMs: number): string {
   return isoTime(timeMs).slice(0, 16).replace("T", " ");
 }
 
 function isoTime(timeMs: number): string {
-  const date = new Date(timeMs);
-  return Number.isNaN(date.getTime()) ? "" : date.toISOString();
+  return timeText(timeMs, "");
 }
 
 function resolutionText({ resolutionMs, isLossless }: IndexedBlock): string {

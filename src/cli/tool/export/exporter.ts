@@ -1,6 +1,8 @@
 /** Chooses the blocks of an export as a query would, and writes their samples as day blocks. */
+
 import { errorMessage, OpError } from "../../../base/errors.ts";
 import { unlessMissing } from "../../../base/own-files.ts";
+import { secondText } from "../../../base/time-text.ts";
 import type { IndexedBlock } from "../../../blocks/bucket-index.ts";
 import type { ChosenBlock } from "../../../blocks/choose-blocks.ts";
 import { hasDeletionMark } from "../../../blocks/deleted-tenants.ts";
@@ -17,7 +19,7 @@ import { CommandError, type CommandMachine, EXIT, type ExitCode } from "../../co
 import { readTenantBlocks, sizeOf } from "../bucket/tenant-blocks.ts";
 import { DaySplitter } from "../import/day-splitter.ts";
 import { type PartBlock, PartBlocks } from "../import/part-block.ts";
-import { Progress, timeText } from "../import/progress.ts";
+import { Progress } from "../import/progress.ts";
 import type { Scratch } from "../import/spill.ts";
 import { harmless } from "../table.ts";
 import { SeriesExport } from "./series-export.ts";
@@ -146,5 +148,5 @@ function dayOf(timeMs: number): number {
 }
 
 function spanText({ minTimeMs, maxTimeMs }: TimeSpan): string {
-  return `${timeText(minTimeMs)} to ${timeText(maxTimeMs)}`;
+  return `${secondText(minTimeMs)} to ${secondText(maxTimeMs)}`;
 }

@@ -5,8 +5,10 @@
  * A part is a sequence of entries: the labels (their count, then each name and value with its length), the number of
  * chunks, and for each its first time, duration, encoding, length and bytes.
  */
+
 import { ByteWriter } from "../../../base/byte-writer.ts";
 import type { EncodedChunk } from "../../../kernel/host/chunk-kernel.ts";
+import { dayOf } from "../../../tsdb/block/pack-chunks.ts";
 import { SampleCodec, type Samples } from "../../../tsdb/block/sample-codec.ts";
 import { type Scratch, Spill } from "./spill.ts";
 
@@ -130,10 +132,6 @@ export class DaySplitter {
       if (size >= (this.#options.partBytesMax ?? PART_BYTES_MAX)) this.#isFull = true;
     }
   }
-}
-
-function dayOf(timeMs: number): number {
-  return Math.floor(timeMs / DAY_MS);
 }
 
 /** Decoded columns are views that the next call of the codec overwrites. */

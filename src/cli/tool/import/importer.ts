@@ -1,6 +1,8 @@
 /** Takes an import through its phases: check the server, verify the source, upload, compare. */
+
 import { minOf } from "../../../base/arrays.ts";
 import { OpError } from "../../../base/errors.ts";
+import { secondText } from "../../../base/time-text.ts";
 import { withoutOwnLabels } from "../../../blocks/own-labels.ts";
 import { CommandError, type CommandMachine, EXIT, type ExitCode } from "../../command.ts";
 import { harmless, tableLines } from "../table.ts";
@@ -12,7 +14,7 @@ import {
   verifyBlock,
 } from "./block-series.ts";
 import type { ExternalLabels } from "./external-labels.ts";
-import { Progress, timeText } from "./progress.ts";
+import { Progress } from "./progress.ts";
 import { compareCounts, damageText, overlapText } from "./report.ts";
 import { addTally, emptyTally, ResumeFile } from "./resume-file.ts";
 import { Sender } from "./sender.ts";
@@ -103,14 +105,14 @@ export class Importer {
     const { misdated } = this.#tally;
     if (misdated > 0) {
       this.#omissions.push(
-        `Left out ${misdated} samples that are before 1970 or after ${timeText(this.#nowMs)}. Import again when their time has come.`,
+        `Left out ${misdated} samples that are before 1970 or after ${secondText(this.#nowMs)}. Import again when their time has come.`,
       );
     }
     const isWhole = this.#omissions.length === 0;
     const isEqual = compareCounts(this.#tally, { isValidated, isWhole }, this.#machine);
     for (const { log } of this.#heads.filter(({ log }) => log.maxTimeMs > -Infinity)) {
       err(
-        `The WAL ended at ${timeText(log.maxTimeMs)}. If remote_write begins after that, import again to close the gap.`,
+        `The WAL ended at ${secondText(log.maxTimeMs)}. If remote_write begins after that, import again to close the gap.`,
       );
     }
     return this.#end(isEqual);
@@ -139,8 +141,8 @@ export class Importer {
     }
     const cells = rows.map(([name, fromMs, toMs, { series, samples }]) => [
       name,
-      timeText(fromMs),
-      timeText(toMs),
+      secondText(fromMs),
+      secondText(toMs),
       String(series),
       String(samples),
     ]);
@@ -247,7 +249,7 @@ export class Importer {
       } catch (error) {
         if (!(error instanceof OpError)) throw error;
         const { minTimeMs, maxTimeMs } = block.meta;
-        const range = `${timeText(minTimeMs)} to ${timeText(maxTimeMs)}`;
+        const range = `${secondText(minTimeMs)} to ${secondText(maxTimeMs)}`;
         corrupt.push(`${block.directory} (${range}): ${error.message}`);
       }
     }

@@ -36,7 +36,3 @@ export class Progress {
     };
   }
 }
-
-export function timeText(timeMs: number): string {
-  return new Date(timeMs).toJSON()?.replace(/\.\d+Z$/, "Z") ?? `${timeMs} ms`;
-}

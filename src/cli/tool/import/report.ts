@@ -1,8 +1,9 @@
 /** What an import tells the user about its result. */
+
 import { OpError } from "../../../base/errors.ts";
+import { secondText } from "../../../base/time-text.ts";
 import { CommandError, type CommandMachine } from "../../command.ts";
 import { harmless } from "../table.ts";
-import { timeText } from "./progress.ts";
 import type { Tally } from "./resume-file.ts";
 import type { SourceHead } from "./source.ts";
 import type { WalDamage } from "./wal-partitions.ts";
@@ -12,15 +13,15 @@ const HOUR_MS = 3_600_000;
 export function damageText({ directory }: SourceHead, damage: WalDamage, nowMs: number): string {
   const { reason, minTimeMs, maxTimeMs } = damage;
   const from = Number.isFinite(minTimeMs)
-    ? `from ${timeText(Math.floor(minTimeMs / HOUR_MS) * HOUR_MS)}`
+    ? `from ${secondText(Math.floor(minTimeMs / HOUR_MS) * HOUR_MS)}`
     : "from the start of the logs";
-  const to = timeText(Math.min(nowMs, Math.ceil(maxTimeMs / HOUR_MS) * HOUR_MS));
+  const to = secondText(Math.min(nowMs, Math.ceil(maxTimeMs / HOUR_MS) * HOUR_MS));
   return `Samples ${from} to ${to} are left out, in part or whole, because the WAL cannot be read: ${harmless(reason)}
 ${snapshotCure(directory)}`;
 }
 
 export function overlapText({ directory, minTimeMs }: SourceHead, samples: number): string {
-  return `Left out ${samples} samples of the WAL up to ${timeText(minTimeMs)}: a block with backfilled data overlaps them, so they cannot be told from deleted ones.
+  return `Left out ${samples} samples of the WAL up to ${secondText(minTimeMs)}: a block with backfilled data overlaps them, so they cannot be told from deleted ones.
 ${snapshotCure(directory)}`;
 }
 

@@ -1,11 +1,12 @@
 /** Remembers which blocks of the source an interrupted import has finished. Without it they are only read again. */
+
 import { createHash } from "node:crypto";
 import * as z from "zod";
 import type { FileSystem } from "../../../base/file-system.ts";
+import { tryParseJson } from "../../../base/parse-json.ts";
 import { formatTombstones } from "../../../tsdb/block/tombstones.ts";
 import { discardFile } from "../../../tsdb/data-remover.ts";
 import type { SourceBlock } from "./source.ts";
-import { jsonOf } from "./upload-client.ts";
 
 const TALLY = z.object({
   /** Samples in the source, after tombstones. */
@@ -53,7 +54,7 @@ export class ResumeFile {
 
   async load(): Promise<void> {
     const bytes = await this.#files.readFile(this.#path).catch(() => new Uint8Array());
-    this.#blocks = STATE.safeParse(jsonOf(Buffer.from(bytes).toString())).data?.blocks ?? {};
+    this.#blocks = STATE.safeParse(tryParseJson(Buffer.from(bytes).toString())).data?.blocks ?? {};
   }
 
   get(block: SourceBlock): Finished | undefined {

@@ -1,10 +1,11 @@
 /** What the tenant's limits mean for an import. */
+
 import * as z from "zod";
 import { formatDuration, parseDurationMs } from "../../../base/duration.ts";
+import { secondText } from "../../../base/time-text.ts";
 import { longestRetentionMs } from "../../../model/retention.ts";
 import { harmless } from "../table.ts";
 import type { ExternalLabels } from "./external-labels.ts";
-import { timeText } from "./progress.ts";
 
 const duration = z.string().transform(parseDurationMs).pipe(z.number());
 
@@ -49,7 +50,7 @@ export function limitWarnings(limits: TenantLimits, oldestMs: number, nowMs: num
   const warnOf = (periodMs: number, what: string, setting: string): void => {
     if (periodMs === 0 || oldestMs >= nowMs - periodMs) return;
     warnings.push(
-      `retention deletes ${what} from ${timeText(oldestMs)} to ${timeText(nowMs - periodMs)}, because ${setting} is ${formatDuration(periodMs)}. To keep them, raise it and import again`,
+      `retention deletes ${what} from ${secondText(oldestMs)} to ${secondText(nowMs - periodMs)}, because ${setting} is ${formatDuration(periodMs)}. To keep them, raise it and import again`,
     );
   };
   const { compactor_retention_raw: rawMs, compactor_blocks_retention_period: allMs } = limits;

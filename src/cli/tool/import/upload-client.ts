@@ -1,6 +1,8 @@
 /** The client side of the block upload API (docs/reference/http-api.md). Its errors name the cure. */
+
 import * as z from "zod";
 import { errorMessage } from "../../../base/errors.ts";
+import { tryParseJson } from "../../../base/parse-json.ts";
 import type { HttpAnswer, HttpClient, HttpRequest } from "../../../sys/http-client.ts";
 import { formatBlockMeta } from "../../../tsdb/block/format-block-meta.ts";
 import { CommandError, type CommandMachine } from "../../command.ts";
@@ -83,12 +85,14 @@ export class UploadClient {
   /** The tenant's limits as JSON, or why they cannot be read. */
   async limits(): Promise<{ readonly json: unknown } | { readonly problem: string }> {
     const answer = await this.#send({ method: "GET", path: "user_limits" }, PROBE_TIMEOUT_MS);
-    return answer.status === 200 ? { json: jsonOf(answer.body) } : { problem: reasonOf(answer) };
+    return answer.status === 200
+      ? { json: tryParseJson(answer.body) }
+      : { problem: reasonOf(answer) };
   }
 
   async has(ulid: string): Promise<boolean> {
     const answer = await this.#retrying(checkOf(ulid));
-    return CHECK.safeParse(jsonOf(answer.body)).data?.result === "complete";
+    return CHECK.safeParse(tryParseJson(answer.body)).data?.result === "complete";
   }
 
   async upload({ meta, files }: PartBlock): Promise<Outcome> {
@@ -123,7 +127,8 @@ export class UploadClient {
     let isExplained = false;
     for (let waitedMs = 0; waitedMs < WAIT_MS_MAX; waitedMs = clock.monotonicMs() - beganMs) {
       const answer = await this.#retrying(checkOf(ulid));
-      const check = answer.status === 200 ? CHECK.safeParse(jsonOf(answer.body)).data : undefined;
+      const check =
+        answer.status === 200 ? CHECK.safeParse(tryParseJson(answer.body)).data : undefined;
       if (check === undefined) throw this.#failure(checkOf(ulid), answer);
       const { result, error, stats } = check;
       if (result === "complete") {
@@ -229,12 +234,4 @@ function reasonOf({ status, body }: HttpAnswer): string {
   // Of a proxy's HTML page, only the title is of use.
   const text = /<title>([^<]*)<\/title>/i.exec(body)?.[1] ?? body.slice(0, 1000);
   return `${status === 0 ? "" : `status ${status}: `}${harmless(text.trim().replaceAll(/\s+/g, " "))}`;
-}
-
-export function jsonOf(text: string): unknown {
-  try {
-    return JSON.parse(text);
-  } catch {
-    return undefined;
-  }
 }

@@ -1,5 +1,7 @@
 /** Ring pages of members, over HTTP. */
+
 import { errorMessage } from "../../../base/errors.ts";
+import { tryParseJson } from "../../../base/parse-json.ts";
 import type { HttpClient } from "../../../sys/http-client.ts";
 import { CommandError } from "../../command.ts";
 import { prefixAdvice } from "../member-access.ts";
@@ -121,13 +123,8 @@ export function noPageError(failures: readonly string[]): CommandError {
 }
 
 function errorOf(body: string): string {
-  try {
-    const { error } = JSON.parse(body) as { error?: unknown };
-    if (typeof error === "string") return error;
-  } catch {
-    // Not JSON: the text itself.
-  }
-  return firstLine(body);
+  const error = (tryParseJson(body) as { error?: unknown } | null | undefined)?.error;
+  return typeof error === "string" ? error : firstLine(body);
 }
 
 function firstLine(text: string): string {

@@ -2,7 +2,9 @@
  * The JSON of a ring page, read with suspicion. Mimir's fields must be there, ours may be missing (Mimir's own pages can be
  * listed too): what follows from others is then made of them, what does not is undefined.
  */
+
 import * as z from "zod";
+import { tryParseJson } from "../../../base/parse-json.ts";
 import { type InstanceStatus, observedState } from "../../../ring/status.ts";
 
 const loss = z.object({
@@ -95,7 +97,9 @@ export interface RingPage {
 
 /** Throws an Error that says what is wrong with the text. */
 export function readRingPage(text: string): RingPage {
-  const parsed = page.safeParse(parseJson(text));
+  const json = tryParseJson(text);
+  if (json === undefined) throw new Error("not JSON: is this the HTTP port of a member?");
+  const parsed = page.safeParse(json);
   if (!parsed.success) {
     const [issue] = parsed.error.issues;
     throw new Error(`not the JSON of a ring page (${issue?.path.join(".")}: ${issue?.message})`);
@@ -114,14 +118,6 @@ export function readRingPage(text: string): RingPage {
       ? { ...quorumOf(data.impact), reasonToKeep: data.impact.reason_to_keep ?? undefined }
       : undefined,
   };
-}
-
-function parseJson(text: string): unknown {
-  try {
-    return JSON.parse(text);
-  } catch {
-    throw new Error("not JSON: is this the HTTP port of a member?");
-  }
 }
 
 function instanceOf(entry: z.infer<typeof shard>, nowMs: number): RingInstance {

@@ -5,7 +5,8 @@ import * as z from "zod";
 import { formatDuration } from "../../../base/duration.ts";
 import { errorMessage } from "../../../base/errors.ts";
 import { NAMED_FILE_BYTES_MAX } from "../../../base/file-text.ts";
-import { timeText } from "../../../ruler/backfill/backfill-plan.ts";
+import { tryParseJson } from "../../../base/parse-json.ts";
+import { timeText } from "../../../base/time-text.ts";
 import {
   BACKFILL_PATH,
   type BackfillRequest,
@@ -163,9 +164,9 @@ export class Backfill {
         .request({ method: "POST", url, headers, text, accept: "*/*", timeoutMs: TIMEOUT_MS })
         .catch((error: unknown): HttpAnswer => ({ status: 0, body: errorMessage(error) }));
       const { status, body } = answer;
-      const parsed = status === 200 ? RESPONSE.safeParse(jsonOf(body)).data : undefined;
+      const parsed = status === 200 ? RESPONSE.safeParse(tryParseJson(body)).data : undefined;
       if (parsed !== undefined) return parsed;
-      const message = API_ERROR.safeParse(jsonOf(body)).data?.error ?? body;
+      const message = API_ERROR.safeParse(tryParseJson(body)).data?.error ?? body;
       const reason = status === 0 ? body : refusal({ status, body: message });
       if (status === 429) {
         this.#note(`Waiting: ${reason}`);
@@ -189,7 +190,7 @@ export class Backfill {
       if ((error as { code?: unknown }).code === "ENOENT") return undefined;
       throw new CommandError(`${path}: ${errorMessage(error)}`);
     }
-    const state = STATE.safeParse(jsonOf(new TextDecoder().decode(bytes))).data;
+    const state = STATE.safeParse(tryParseJson(new TextDecoder().decode(bytes))).data;
     if (state?.job === this.#id) return state;
     throw new CommandError(
       `${path} is not the state of this backfill; delete it, or choose another --state-file`,
@@ -231,12 +232,4 @@ function hintFor({ status, body }: HttpAnswer): string {
 
 function printable(text: string): string {
   return text.replaceAll(/\p{Cc}/gu, " ");
-}
-
-function jsonOf(text: string): unknown {
-  try {
-    return JSON.parse(text);
-  } catch {
-    return undefined;
-  }
 }

@@ -1,7 +1,10 @@
 /** Errors and warnings about unreadable blocks. */
+
 import { OpError } from "../../../base/errors.ts";
+import { timeText } from "../../../base/time-text.ts";
 import type { DamagedBlock } from "../../../blocks/bucket-index.ts";
 import type { ChosenRange } from "../../../blocks/choose-blocks.ts";
+import { joinedRanges } from "../../../tsdb/block/tombstones.ts";
 import type { MissingBlock } from "./blocks-read.ts";
 
 /** Further blocks are only counted. */
@@ -53,8 +56,8 @@ export function labelConflictWarnings(conflicts: readonly string[]): string[] {
 }
 
 export function describeTimes(ranges: readonly ChosenRange[]): string {
-  const texts = joined(ranges).map(
-    ({ minTimeMs, maxTimeMs }) => `from ${timeText(minTimeMs)} to ${timeText(maxTimeMs)}`,
+  const texts = joinedRanges(ranges).map(
+    ({ minTimeMs, maxTimeMs }) => `from ${boundText(minTimeMs)} to ${boundText(maxTimeMs)}`,
   );
   return texts.join(" and ");
 }
@@ -67,25 +70,7 @@ function describeBlocks(missing: readonly MissingBlock[]): string {
   return `${named.join(", ")}${more > 0 ? ` and ${more} more` : ""}`;
 }
 
-/** Merges adjacent and overlapping ranges. */
-function joined(ranges: readonly ChosenRange[]): readonly ChosenRange[] {
-  const out: { minTimeMs: number; maxTimeMs: number }[] = [];
-  for (const { minTimeMs, maxTimeMs } of ranges.toSorted((a, b) => a.minTimeMs - b.minTimeMs)) {
-    const last = out.at(-1);
-    if (last !== undefined && minTimeMs <= last.maxTimeMs + 1) {
-      last.maxTimeMs = Math.max(last.maxTimeMs, maxTimeMs);
-    } else {
-      out.push({ minTimeMs, maxTimeMs });
-    }
-  }
-  return out;
-}
-
 /** Query times can exceed the range of Date. */
-const DATE_MAX_MS = 8.64e15;
-
-function timeText(timeMs: number): string {
-  return Math.abs(timeMs) > DATE_MAX_MS
-    ? `${timeMs < 0 ? "the beginning" : "the end"} of time`
-    : new Date(timeMs).toISOString();
+function boundText(timeMs: number): string {
+  return timeText(timeMs, `${timeMs < 0 ? "the beginning" : "the end"} of time`);
 }
