@@ -2,11 +2,12 @@
  * What a day of samples costs the compactor after its raw block: a lossless copy and three merges, beside the 5 m and 1 h copies that
  * release 0.4.0 makes. With `--baseline`, those are made by that checkout. `--scale=10` gives a million series.
  */
+
 import { mkdtemp, rm, stat } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import type { BlockRange } from "../../src/base/time-range.ts";
 import type { Task } from "../../src/compactor/jobs/task.ts";
-import type { BlockRange } from "../../src/compactor/plan/edits.ts";
 import { ChunkKernel } from "../../src/kernel/host/chunk-kernel.ts";
 import { NodeFileSystem } from "../../src/sys/node-file-system.ts";
 import { writeBlock } from "../../src/tsdb/block/block-writer.ts";

@@ -1,12 +1,13 @@
 /** Everything in a bucket index that a query's result depends on, by time range. */
+import type { TimeRange } from "../base/time-range.ts";
 import { contentIdOf } from "./block-version.ts";
 import type { BucketIndex, DamagedBlock, IndexedBlock } from "./bucket-index.ts";
 import { tombstonesId } from "./bucket-tombstones.ts";
-import { type ChosenRange, groupOf } from "./choose-blocks.ts";
+import { groupOf } from "./choose-blocks.ts";
 import { placeOf } from "./merged-copies.ts";
 import { successionOf } from "./successors.ts";
 
-interface Fact extends ChosenRange {
+interface Fact extends TimeRange {
   readonly text: string;
 }
 
@@ -14,10 +15,10 @@ export interface BlockFacts {
   /** Sorted by text. The same for the compactor's index and for one made from a listing. */
   readonly facts: readonly Fact[];
   /** The ranges of blocks that are hidden without a replacement. */
-  readonly removed: readonly ChosenRange[];
+  readonly removed: readonly TimeRange[];
 }
 
-const ALL_TIME: ChosenRange = { minTimeMs: -Infinity, maxTimeMs: Infinity };
+const ALL_TIME: TimeRange = { minTimeMs: -Infinity, maxTimeMs: Infinity };
 
 const KNOWN = new WeakMap<BucketIndex, BlockFacts>();
 
@@ -35,10 +36,6 @@ export function blockFacts(index: BucketIndex): BlockFacts {
   const found = { facts, removed: hiddenBlocks.filter(isKept).map(rangeOf) };
   KNOWN.set(index, found);
   return found;
-}
-
-export function overlaps(left: ChosenRange, right: ChosenRange): boolean {
-  return left.minTimeMs <= right.maxTimeMs && left.maxTimeMs >= right.minTimeMs;
 }
 
 function factOf(block: IndexedBlock, isMarked: boolean, replaced: ReadonlySet<string>): Fact {
@@ -63,7 +60,7 @@ function factOf(block: IndexedBlock, isMarked: boolean, replaced: ReadonlySet<st
   return { ...rangeOf(block), text };
 }
 
-function rangeOf(range: DamagedBlock["range"]): ChosenRange {
+function rangeOf(range: DamagedBlock["range"]): TimeRange {
   if (range === undefined) return ALL_TIME;
   return { minTimeMs: range.minTimeMs, maxTimeMs: range.maxTimeMs - 1 };
 }

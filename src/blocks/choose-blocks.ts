@@ -9,7 +9,9 @@
  * A group is what is downsampled together: blocks with the same external labels and the same shard of a split compaction. Groups hold
  * different series, so one of them may have 5 m data where another still has raw data only.
  */
+
 import { pushAll } from "../base/arrays.ts";
+import { inclusive, overlaps, type TimeRange } from "../base/time-range.ts";
 import type { IndexedBlock } from "./bucket-index.ts";
 
 export type ChoosableBlock = Pick<
@@ -17,13 +19,7 @@ export type ChoosableBlock = Pick<
   "minTimeMs" | "maxTimeMs" | "resolutionMs" | "compactorShardId" | "labels"
 >;
 
-/** Inclusive on both ends, as in a SelectRequest. */
-export interface ChosenRange {
-  readonly minTimeMs: number;
-  readonly maxTimeMs: number;
-}
-
-export interface ChosenBlock<Block extends ChoosableBlock> extends ChosenRange {
+export interface ChosenBlock<Block extends ChoosableBlock> extends TimeRange {
   readonly block: Block;
   /**
    * The range ends within the block because the rest is read from blocks of another resolution: samples outside of it must not
@@ -38,15 +34,12 @@ export interface ChosenBlock<Block extends ChoosableBlock> extends ChosenRange {
  */
 export function chooseBlocks<Block extends ChoosableBlock>(
   blocks: readonly Block[],
-  range: ChosenRange,
+  range: TimeRange,
   resolutionMaxMs: number,
   outdated: ReadonlySet<Block> = new Set(),
 ): ChosenBlock<Block>[] {
   const inRange = blocks.filter(
-    (block) =>
-      block.minTimeMs < block.maxTimeMs &&
-      block.minTimeMs <= range.maxTimeMs &&
-      block.maxTimeMs > range.minTimeMs,
+    (block) => block.minTimeMs < block.maxTimeMs && overlaps(inclusive(block), range),
   );
   return [...Map.groupBy(inRange, groupOf).values()].flatMap((group) =>
     chooseOfGroup(group, range, resolutionMaxMs, outdated),
@@ -58,7 +51,7 @@ export function outside<Block extends ChoosableBlock>(
   chosen: ChosenBlock<Block>,
   others: readonly ChoosableBlock[],
 ): ChosenBlock<Block>[] {
-  let open: readonly ChosenRange[] = [chosen];
+  let open: readonly TimeRange[] = [chosen];
   for (const other of others) open = open.flatMap((gap) => without(gap, other));
   return open.map((part) => (part === chosen ? chosen : { ...chosen, ...part, isCut: true }));
 }
@@ -70,13 +63,13 @@ export function groupOf({ compactorShardId, labels }: ChoosableBlock): string {
 
 function chooseOfGroup<Block extends ChoosableBlock>(
   group: readonly Block[],
-  range: ChosenRange,
+  range: TimeRange,
   resolutionMaxMs: number,
   outdated: ReadonlySet<Block>,
 ): ChosenBlock<Block>[] {
   const byResolution = Map.groupBy(group, ({ resolutionMs }) => resolutionMs);
   const chosen: ChosenBlock<Block>[] = [];
-  let open: readonly ChosenRange[] = [range];
+  let open: readonly TimeRange[] = [range];
   const preferred = byPreference([...byResolution.keys()], resolutionMaxMs);
   const peersOf = (resolutionMs: number, isOutdated: boolean): Block[] =>
     (byResolution.get(resolutionMs) ?? []).filter((block) => outdated.has(block) === isOutdated);
@@ -101,10 +94,10 @@ function byPreference(resolutionsMs: readonly number[], maxMs: number): readonly
 
 function partsOf<Block extends ChoosableBlock>(
   block: Block,
-  range: ChosenRange,
-  open: readonly ChosenRange[],
+  range: TimeRange,
+  open: readonly TimeRange[],
 ): ChosenBlock<Block>[] {
-  const whole = common(range, block) as ChosenRange;
+  const whole = common(range, block) as TimeRange;
   return open.flatMap((gap) => {
     const part = common(gap, block);
     if (part === undefined) return [];
@@ -114,13 +107,13 @@ function partsOf<Block extends ChoosableBlock>(
 }
 
 /** The bounds of a block are half-open. */
-function common(range: ChosenRange, block: ChoosableBlock): ChosenRange | undefined {
+function common(range: TimeRange, block: ChoosableBlock): TimeRange | undefined {
   const minTimeMs = Math.max(range.minTimeMs, block.minTimeMs);
   const maxTimeMs = Math.min(range.maxTimeMs, block.maxTimeMs - 1);
   return minTimeMs <= maxTimeMs ? { minTimeMs, maxTimeMs } : undefined;
 }
 
-function without(gap: ChosenRange, block: ChoosableBlock): readonly ChosenRange[] {
+function without(gap: TimeRange, block: ChoosableBlock): readonly TimeRange[] {
   if (common(gap, block) === undefined) return [gap];
   const before = { minTimeMs: gap.minTimeMs, maxTimeMs: block.minTimeMs - 1 };
   const after = { minTimeMs: block.maxTimeMs, maxTimeMs: gap.maxTimeMs };

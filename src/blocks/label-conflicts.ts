@@ -2,7 +2,9 @@
  * No job changes external labels, so blocks with a common ancestor have the same ones unless a meta.json was edited. Queries then
  * return the same samples under two label sets, and nothing says which is right.
  */
+
 import { mapConcurrently } from "../base/map-concurrently.ts";
+import { inclusive, overlaps } from "../base/time-range.ts";
 import type { IndexedBlock } from "./bucket-index.ts";
 import { groupOf } from "./choose-blocks.ts";
 import type { Descent } from "./lineage.ts";
@@ -22,8 +24,7 @@ export async function withLabelConflicts(
   const isSuspect = (block: IndexedBlock): boolean =>
     fresh.some(
       (other) =>
-        other.minTimeMs < block.maxTimeMs &&
-        block.minTimeMs < other.maxTimeMs &&
+        overlaps(inclusive(other), inclusive(block)) &&
         (other === block || labels.get(other.ulid) !== labels.get(block.ulid)),
     );
   const suspects = new Set(labels.values()).size > 1 ? blocks.filter(isSuspect) : [];

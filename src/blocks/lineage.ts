@@ -15,7 +15,9 @@
  * Example: raw block A has the sources {a}, and C is its copy: C covers A. A backfill B with the sources {b} is uploaded for the same
  * day: C and B are unrelated. The compactor merges A and B into M with {a, b}: C lacks M, and is made again.
  */
+
 import { mapConcurrently } from "../base/map-concurrently.ts";
+import { inclusive, overlaps } from "../base/time-range.ts";
 import type { BlockMeta } from "../tsdb/block/block-meta.ts";
 import type { IndexedBlock } from "./bucket-index.ts";
 import { tombstonesId } from "./bucket-tombstones.ts";
@@ -296,8 +298,8 @@ export function rawBlocksApart(
   for (const [copy, pairs] of Map.groupBy(related, ({ coarse }) => coarse)) {
     const raw = pairs.map(({ fine }) => fine);
     const own = raw.filter((block) => setOf.get(block) === setOf.get(copy));
-    const isApart = ({ minTimeMs, maxTimeMs }: IndexedBlock): boolean =>
-      own.every((other) => other.maxTimeMs <= minTimeMs || other.minTimeMs >= maxTimeMs);
+    const isApart = (block: IndexedBlock): boolean =>
+      !own.some((other) => overlaps(inclusive(other), inclusive(block)));
     apart.set(copy, raw.filter(isApart));
   }
   return apart;

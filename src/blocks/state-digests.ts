@@ -3,10 +3,11 @@
  * that a result was computed from, and a frontend caches the result only if it has the same ones (docs/internals/read-path.md). In RPC
  * messages, and in the types that they are made from, the key is `views`.
  */
+
 import { hash } from "node:crypto";
-import { blockFacts, overlaps } from "./block-facts.ts";
+import { overlaps, type TimeRange } from "../base/time-range.ts";
+import { blockFacts } from "./block-facts.ts";
 import type { BucketIndex } from "./bucket-index.ts";
-import type { ChosenRange } from "./choose-blocks.ts";
 
 export interface DigestedState {
   readonly index: BucketIndex;
@@ -19,7 +20,7 @@ const DIGESTS = new WeakMap<BucketIndex, Map<string, string>>();
 const DIGESTS_MAX = 1024;
 
 /** Of the blocks that overlap the range. */
-export function blocksDigest(index: BucketIndex, range: ChosenRange): string {
+export function blocksDigest(index: BucketIndex, range: TimeRange): string {
   const { facts } = blockFacts(index);
   // Two ranges overlap the same blocks if as many lie before them, and as many after them.
   let [before, after] = [0, 0];
@@ -40,7 +41,7 @@ export function blocksDigest(index: BucketIndex, range: ChosenRange): string {
   return digest;
 }
 
-export function blocksStateDigest(tenant: string, index: BucketIndex, range: ChosenRange): string {
+export function blocksStateDigest(tenant: string, index: BucketIndex, range: TimeRange): string {
   return `${tenant} ${blocksDigest(index, range)} ${range.minTimeMs} ${range.maxTimeMs}`;
 }
 

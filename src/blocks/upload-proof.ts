@@ -1,5 +1,7 @@
 /** Checks that blocks are in the bucket. A local list of uploads is no proof, since the bucket may have been restored since. */
+
 import { CorruptionError } from "../base/errors.ts";
+import { inclusive, overlaps } from "../base/time-range.ts";
 import type { Bucket } from "../objstore/bucket.ts";
 import type { BlockMeta } from "../tsdb/block/block-meta.ts";
 import type { IndexedBlock } from "./bucket-index.ts";
@@ -29,7 +31,7 @@ export async function inBucketSinceMs(
   for (const block of await listBlocks(bucket, tenant, options)) {
     // The block was uploaded between the two requests.
     if (block.ulid === ulid) return options.nowMs;
-    if (block.minTimeMs >= maxTimeMs || block.maxTimeMs <= minTimeMs) continue;
+    if (!overlaps(inclusive(block), inclusive({ minTimeMs, maxTimeMs }))) continue;
     const place = { ulid: block.ulid, folder: tenant };
     const meta = await readListedMeta(bucket, tenant, place, options.signal).catch(unlessCorrupt);
     if (meta?.compaction.sources?.includes(ulid)) return 0;
@@ -53,7 +55,7 @@ export async function blocksNotIn(
   for (const ulid of ulids.filter((one) => !known.has(one))) {
     const meta = await read(from, ulid);
     for (const block of unread) {
-      if (!meta || block.minTimeMs >= meta.maxTimeMs || block.maxTimeMs <= meta.minTimeMs) continue;
+      if (!meta || !overlaps(inclusive(block), inclusive(meta))) continue;
       unread.delete(block);
       for (const source of (await read(bucket, block.ulid))?.compaction.sources ?? [])
         known.add(source);

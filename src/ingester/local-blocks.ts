@@ -7,12 +7,14 @@
  *
  * So after a crash a sample is in the head or in a block, and in both only if the log is damaged (src/ingester/block-cutter.ts).
  */
+
 import { maxOf } from "../base/arrays.ts";
 import { CorruptionError } from "../base/errors.ts";
 import type { FileSystem } from "../base/file-system.ts";
 import type { Logger } from "../base/logger.ts";
 import { unlessMissing } from "../base/own-files.ts";
 import { Serial } from "../base/serial.ts";
+import { inclusive, overlaps, type TimeRange } from "../base/time-range.ts";
 import { readShipped } from "../blocks/shipper.ts";
 import type { Matcher } from "../model/matchers.ts";
 import { isCutFromHead } from "../replication/repair/repair-hint.ts";
@@ -36,12 +38,6 @@ interface Dependencies {
   readonly hasReplicas?: boolean | undefined;
   /** Called when queries stop finding some or all of a block's samples. */
   readonly onRemoval?: (meta: BlockMeta) => void;
-}
-
-/** Inclusive on both ends. */
-interface TimeRange {
-  readonly minTimeMs: number;
-  readonly maxTimeMs: number;
 }
 
 export interface DeletedRange extends TimeRange {
@@ -282,7 +278,9 @@ export class LocalBlocks {
   }
 
   overlaps(range: TimeRange, isWanted: (block: Block) => boolean): boolean {
-    return this.#held.some(({ block }) => overlap(block.meta, range) && isWanted(block));
+    return this.#held.some(
+      ({ block }) => overlaps(inclusive(block.meta), range) && isWanted(block),
+    );
   }
 
   /**
@@ -295,7 +293,7 @@ export class LocalBlocks {
     isWanted: (block: Block) => boolean = () => true,
   ): Promise<Answer[]> {
     const overlapping = this.#held.filter(
-      ({ block }) => overlap(block.meta, range) && isWanted(block),
+      ({ block }) => overlaps(inclusive(block.meta), range) && isWanted(block),
     );
     const answers = await Promise.allSettled(overlapping.map((held) => this.#read(held, read)));
     return answers.map((answer) => {
@@ -324,7 +322,7 @@ export class LocalBlocks {
     const path = `${this.directory(ulid)}/${TOMBSTONES_FILE}`;
     const tombstones = new Map(await readTombstones(this.#files, path));
     const ids = new Set<string>();
-    for (const range of deleted.filter((one) => overlap(held.block.meta, one))) {
+    for (const range of deleted.filter((one) => overlaps(inclusive(held.block.meta), one))) {
       for (const ref of await held.block.refs(range.matchers)) {
         ids.add(range.id);
         tombstones.set(
@@ -369,10 +367,6 @@ export class LocalBlocks {
       if (each.readers === 0) await each.close();
     }
   }
-}
-
-function overlap(block: BlockMeta, { minTimeMs, maxTimeMs }: TimeRange): boolean {
-  return block.minTimeMs <= maxTimeMs && block.maxTimeMs > minTimeMs;
 }
 
 function within(block: BlockMeta, { minTimeMs, maxTimeMs }: TimeRange): TimeRange {

@@ -5,12 +5,14 @@
  * its ID in the manifest, so samples that are written into its range afterwards stay. A disk that was restored or was outside the
  * ring may lack the ID of a finished request. Its next start applies that request to the samples that are older than its end.
  */
+
 import type { Clock } from "../base/clock.ts";
 import { CorruptionError, OpError } from "../base/errors.ts";
 import type { FileSystem } from "../base/file-system.ts";
 import type { Logger } from "../base/logger.ts";
 import { mapConcurrently } from "../base/map-concurrently.ts";
 import { Serial } from "../base/serial.ts";
+import { inclusive, overlaps } from "../base/time-range.ts";
 import { ulidTimeMs } from "../base/ulid.ts";
 import { untilAborted } from "../base/until-aborted.ts";
 import type { BucketTrust } from "../blocks/bucket-trust.ts";
@@ -180,10 +182,7 @@ export class LocalDeletions {
     const { name, head, blocks } = tenant;
     const { minTimeMs = Infinity, maxTimeMs = -Infinity } = head.stats;
     const ofHead = due.filter(
-      (one) =>
-        one.inForceUntilMs >= this.#lastWriteMs &&
-        one.minTimeMs <= maxTimeMs &&
-        one.maxTimeMs >= minTimeMs,
+      (one) => one.inForceUntilMs >= this.#lastWriteMs && overlaps(one, { minTimeMs, maxTimeMs }),
     );
     // Once pushes are accepted, the head may have samples from after a finished request.
     const isDated = isStarting && this.#appliedTo(name).older_blocks === undefined;
@@ -196,7 +195,7 @@ export class LocalDeletions {
       const isProven = olderBlocks?.includes(block.ulid) !== false || this.#uncheckedMs(block.ulid);
       const ranges: DeletedRange[] = [];
       for (const one of due) {
-        if (one.minTimeMs >= block.maxTimeMs || one.maxTimeMs < block.minTimeMs) continue;
+        if (!overlaps(one, inclusive(block))) continue;
         const isPending = one.inForceUntilMs === Infinity;
         if (!isPending && one.inForceUntilMs <= (writtenByMs ?? this.#lastWriteMs)) continue;
         if (isPending || (isProven && writtenByMs !== undefined))

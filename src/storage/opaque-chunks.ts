@@ -5,6 +5,7 @@
 
 import { OpError } from "../base/errors.ts";
 import { decodeText } from "../base/short-text.ts";
+import type { TimeRange } from "../base/time-range.ts";
 import { timeText } from "../base/time-text.ts";
 import { formatLabels, type Label } from "../model/labels.ts";
 import { CHUNK_ENCODING, type EncodedSeriesSet, isSampleEncoding } from "./encoded-series.ts";
@@ -15,12 +16,6 @@ const ENCODING_NAMES: Readonly<Record<number, string>> = {
   5: "native histogram with start times",
   6: "native float histogram with start times",
 };
-
-/** Inclusive. */
-interface TimeRange {
-  readonly minTimeMs: number;
-  readonly maxTimeMs: number;
-}
 
 /** The encoding that makes the chunk opaque; undefined if it can be decoded. */
 export function opaqueEncoding(set: EncodedSeriesSet, chunk: number): number | undefined {

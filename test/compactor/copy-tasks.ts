@@ -1,5 +1,7 @@
 /** Blocks in memory, and the tasks that make and read lossless copies of them. */
+
 import assert from "node:assert/strict";
+import type { TimeRange } from "../../src/base/time-range.ts";
 import { runTask, type Task, type TaskInput } from "../../src/compactor/jobs/task.ts";
 import { ChunkKernel } from "../../src/kernel/host/chunk-kernel.ts";
 import { chunkBytes, formatSeries } from "../../src/storage/opaque-chunks.ts";
@@ -7,7 +9,7 @@ import { chunkAt } from "../../src/storage/reconcile.ts";
 import { writeBlock } from "../../src/tsdb/block/block-writer.ts";
 import { openLocalBlock } from "../../src/tsdb/block/local-block.ts";
 import { LOSSLESS_HINT } from "../../src/tsdb/block/lossless.ts";
-import { formatTombstones, type TimeRange } from "../../src/tsdb/block/tombstones.ts";
+import { formatTombstones } from "../../src/tsdb/block/tombstones.ts";
 import { MemoryFileSystem } from "../testkit/memory-file-system.ts";
 import { type ChunkFixture, cutChunks } from "../testkit/series-set.ts";
 import { seriesSource } from "../testkit/series-source.ts";

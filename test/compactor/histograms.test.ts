@@ -1,7 +1,9 @@
 /** Jobs on blocks with native histograms and XOR2 chunks, against a plain model of their samples. */
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
+import type { TimeRange } from "../../src/base/time-range.ts";
 import { runTask } from "../../src/compactor/jobs/task.ts";
 import type { EncodedSeriesSet } from "../../src/storage/encoded-series.ts";
 import { chunkBytes } from "../../src/storage/opaque-chunks.ts";
@@ -9,7 +11,7 @@ import { writeBlock } from "../../src/tsdb/block/block-writer.ts";
 import { openLocalBlock } from "../../src/tsdb/block/local-block.ts";
 import { ChunkMerger } from "../../src/tsdb/block/merge-chunks.ts";
 import { SampleCodec } from "../../src/tsdb/block/sample-codec.ts";
-import { formatTombstones, type TimeRange } from "../../src/tsdb/block/tombstones.ts";
+import { formatTombstones } from "../../src/tsdb/block/tombstones.ts";
 import { histogram, type MixedSample } from "../testkit/histograms.ts";
 import { injectFault } from "../testkit/inject-fault.ts";
 import { MemoryFileSystem } from "../testkit/memory-file-system.ts";

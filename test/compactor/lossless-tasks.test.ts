@@ -1,13 +1,14 @@
 /** The tasks that make, merge and cut lossless copies, against a plain model of their samples. */
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
+import type { TimeRange } from "../../src/base/time-range.ts";
 import { verifyOpenBlock } from "../../src/compactor/jobs/verify-block.ts";
 import { scanBeside } from "../../src/compactor/merge/merge-source.ts";
 import { ChunkKernel } from "../../src/kernel/host/chunk-kernel.ts";
 import { CHUNK_ENCODING } from "../../src/storage/encoded-series.ts";
 import { ChunkPacker } from "../../src/tsdb/block/pack-chunks.ts";
-import type { TimeRange } from "../../src/tsdb/block/tombstones.ts";
 import { histogram } from "../testkit/histograms.ts";
 import { injectFault } from "../testkit/inject-fault.ts";
 import { mixedChunks, mixedSeries, replica, withoutGaps } from "../testkit/mixed-series.ts";

@@ -3,12 +3,12 @@
 import assert from "node:assert/strict";
 import test from "node:test";
 import fc from "fast-check";
+import type { TimeRange } from "../../src/base/time-range.ts";
 import {
   KNOWN_DELETIONS_DEFAULTS,
   KnownDeletions,
 } from "../../src/blocks/deletions/known-deletions.ts";
 import type { SeriesDeletion } from "../../src/blocks/deletions/series-deletions.ts";
-import type { TimeSpan } from "../../src/blocks/deletions/time-spans.ts";
 import { WithoutDeleted } from "../../src/blocks/deletions/without-deleted.ts";
 import { runTask } from "../../src/compactor/jobs/task.ts";
 import { defaultConfig } from "../../src/config/defaults.ts";
@@ -92,7 +92,7 @@ const anyCase = fc
   })
   .map(({ samples, resolutionMs, ends }) => {
     const lengthMs = samples.at(-1)!.timeMs - START_MS + HOUR_MS;
-    const cuts = ends.map(([from, to, lengthMaxMs]): TimeSpan => {
+    const cuts = ends.map(([from, to, lengthMaxMs]): TimeRange => {
       const [one, other] = [from, to].map(({ at, snap, offMs }) => {
         if (snap === "sample") return samples[at % samples.length]!.timeMs + offMs;
         const timeMs = START_MS + (at % lengthMs);
@@ -108,7 +108,7 @@ const anyCase = fc
  * A histogram goes if it is deleted. The floats of a window go together, if a cut reaches between the first and the last
  * of them.
  */
-function survivors(samples: readonly Sample[], cuts: readonly TimeSpan[], resolutionMs: number) {
+function survivors(samples: readonly Sample[], cuts: readonly TimeRange[], resolutionMs: number) {
   const groups = Map.groupBy(samples, ({ timeMs, isHistogram, run }) =>
     isHistogram ? timeMs : `${run} ${Math.floor(timeMs / resolutionMs)}`,
   );
@@ -117,7 +117,7 @@ function survivors(samples: readonly Sample[], cuts: readonly TimeSpan[], resolu
     .flat();
 }
 
-function isCut(cuts: readonly TimeSpan[], fromMs: number, toMs: number): boolean {
+function isCut(cuts: readonly TimeRange[], fromMs: number, toMs: number): boolean {
   return cuts.some(({ minTimeMs, maxTimeMs }) => minTimeMs <= toMs && maxTimeMs >= fromMs);
 }
 
@@ -129,13 +129,13 @@ function seriesOf(samples: readonly Sample[]): SeriesFixture[] {
   return samples.length === 0 ? [] : [{ labels: { __name__: "m" }, chunks: mixedChunks(mixed) }];
 }
 
-function requestsOf(cuts: readonly TimeSpan[]): SeriesDeletion[] {
+function requestsOf(cuts: readonly TimeRange[]): SeriesDeletion[] {
   return cuts.map((cut, i) => ({ ...cut, id: `${i}`, selectors: ["m"], requestedAtMs: 0 }));
 }
 
 type Source = Pick<Queryable, "select">;
 
-function withPending(source: Source, cuts: readonly TimeSpan[]): Source {
+function withPending(source: Source, cuts: readonly TimeRange[]): Source {
   const known = new KnownDeletions(KNOWN_DELETIONS_DEFAULTS, {
     bucket: new MemoryBucket(),
     clock: new TestClock(),
@@ -241,7 +241,7 @@ class Blocks {
     return await this.#open(name);
   }
 
-  async addTombstones(name: string, cuts: readonly TimeSpan[]): Promise<Source> {
+  async addTombstones(name: string, cuts: readonly TimeRange[]): Promise<Source> {
     const [ref] = await (await openLocalBlock(this.#disk, name)).block.refs([]);
     const bytes = formatTombstones(new Map([[ref!, cuts]]));
     await this.#disk.writeFileAtomic(`${name}/tombstones`, bytes);
@@ -249,7 +249,7 @@ class Blocks {
   }
 
   /** The job verifies what it writes. */
-  async rewrite(name: string, to: string, cuts: readonly TimeSpan[]): Promise<Source> {
+  async rewrite(name: string, to: string, cuts: readonly TimeRange[]): Promise<Source> {
     const answer = await runTask(this.#disk, {
       range: RANGE,
       inputs: [{ ulid: name, directory: name }],
@@ -270,7 +270,7 @@ class Blocks {
 /** What queries read at each stage, if the first `tombstoneCount` cuts are tombstones and the others requests. */
 async function stages(
   blocks: Blocks,
-  cuts: readonly TimeSpan[],
+  cuts: readonly TimeRange[],
   tombstoneCount: number,
 ): Promise<Record<string, Source>> {
   const requested = cuts.slice(tombstoneCount);

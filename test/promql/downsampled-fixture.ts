@@ -1,8 +1,8 @@
 import { must } from "../../src/base/assert.ts";
+import type { TimeRange } from "../../src/base/time-range.ts";
 import { finish } from "../../src/base/work.ts";
 import { cutsThroughWindows, withoutCuts } from "../../src/blocks/deletions/cut-series.ts";
 import type { DeletedIntervals } from "../../src/blocks/deletions/deleted-intervals.ts";
-import type { TimeSpan } from "../../src/blocks/deletions/time-spans.ts";
 import { QueryKernel } from "../../src/kernel/host/query-kernel.ts";
 import {
   evaluate,
@@ -49,7 +49,7 @@ export interface StoreOptions {
   /** The finest resolution that there is before it. */
   readonly finestMs?: number;
   /** Requested, but still in the blocks. */
-  readonly deleted?: TimeSpan | undefined;
+  readonly deleted?: TimeRange | undefined;
   readonly writer?: OtherWriter | undefined;
   /** Other downsampled blocks of the same series, which are read too. */
   readonly beside?: DownsampledStore;
@@ -239,7 +239,7 @@ function followedBy(first: EncodedSeriesSet, second: EncodedSeriesSet): EncodedS
   };
 }
 
-function within(set: EncodedSeriesSet, { minTimeMs, maxTimeMs }: TimeSpan): EncodedSeriesSet {
+function within(set: EncodedSeriesSet, { minTimeMs, maxTimeMs }: TimeRange): EncodedSeriesSet {
   const isRead = (_: number, chunk: number): boolean =>
     set.chunkMinTimesMs[chunk]! <= maxTimeMs && set.chunkMaxTimesMs[chunk]! >= minTimeMs;
   return {

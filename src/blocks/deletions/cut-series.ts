@@ -1,3 +1,4 @@
+import type { TimeRange } from "../../base/time-range.ts";
 import { fillInSteps, inSteps, type Work } from "../../base/work.ts";
 import {
   CHUNK_ENCODING,
@@ -8,7 +9,7 @@ import { readWindowChunk } from "../../storage/window-chunk.ts";
 import { removedWindows } from "../../tsdb/downsample/window-extents.ts";
 import { withCutChunks } from "./cut-chunks.ts";
 import type { DeletedIntervals } from "./deleted-intervals.ts";
-import { spansLeft, type TimeSpan } from "./time-spans.ts";
+import { spansLeft } from "./time-spans.ts";
 
 const STEP_SERIES = 256;
 
@@ -22,7 +23,7 @@ export function* withoutCuts(
   cuts: DeletedIntervals,
   isFinest = false,
 ): Work<EncodedSeriesSet> {
-  const cutsOf = new Map<number, readonly TimeSpan[]>();
+  const cutsOf = new Map<number, readonly TimeRange[]>();
   yield* inSteps(set.seriesCount, STEP_SERIES, (from, to) => {
     for (let series = from; series < to; series++) {
       const spans = cuts.of(set, series);
@@ -70,8 +71,8 @@ export function* hasSelectedWindows(set: EncodedSeriesSet, cuts: DeletedInterval
 function cutsIn(
   set: EncodedSeriesSet,
   chunk: number,
-  cuts: readonly TimeSpan[],
-): readonly TimeSpan[] {
+  cuts: readonly TimeRange[],
+): readonly TimeRange[] {
   if (cuts.length === 0 || set.chunkEncodings[chunk] !== CHUNK_ENCODING.windows) return cuts;
   const { parts, resolutionMs } = readWindowChunk(set, chunk);
   return removedWindows(parts, resolutionMs, cuts);
@@ -123,9 +124,9 @@ class KeptSeries {
   }
 
   /** Without chunks the series goes too. */
-  add(series: number, cuts: readonly TimeSpan[]): void {
+  add(series: number, cuts: readonly TimeRange[]): void {
     const { chunkOffsets } = this.#set;
-    const parts: (TimeSpan & { readonly chunk: number })[] = [];
+    const parts: (TimeRange & { readonly chunk: number })[] = [];
     const end = chunkOffsets[series + 1] as number;
     for (let chunk = chunkOffsets[series] as number; chunk < end; chunk++) {
       const minTimeMs = this.#set.chunkMinTimesMs[chunk] as number;

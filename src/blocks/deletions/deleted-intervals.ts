@@ -1,3 +1,4 @@
+import { overlaps, type TimeRange } from "../../base/time-range.ts";
 import { type CompiledMatcher, compileMatcher } from "../../model/compiled-matcher.ts";
 import { type Labels, labelValue } from "../../model/labels.ts";
 import type { Matcher } from "../../model/matchers.ts";
@@ -7,7 +8,6 @@ import { matchersLeft } from "../../storage/external-labels.ts";
 import type { DeletedSeries } from "../../storage/label-statistics.ts";
 import type { SeriesDeletion } from "./series-deletions.ts";
 import { SeriesMatcher } from "./series-matcher.ts";
-import type { TimeSpan } from "./time-spans.ts";
 
 export type ExternalLabels = Readonly<Record<string, string>>;
 
@@ -45,11 +45,11 @@ export class SeriesSelector {
 }
 
 interface Cut {
-  readonly span: TimeSpan;
+  readonly span: TimeRange;
   readonly selector: SeriesSelector;
 }
 
-const NOTHING: readonly TimeSpan[] = [];
+const NOTHING: readonly TimeRange[] = [];
 
 /** The time intervals that deletion requests remove from each series, like the tombstones of a Prometheus block. */
 export class DeletedIntervals {
@@ -75,10 +75,8 @@ export class DeletedIntervals {
   }
 
   /** Those that touch a time. */
-  within({ minTimeMs, maxTimeMs }: TimeSpan): DeletedIntervals {
-    const touching = this.#cuts.filter(
-      ({ span }) => span.minTimeMs <= maxTimeMs && span.maxTimeMs >= minTimeMs,
-    );
+  within(range: TimeRange): DeletedIntervals {
+    const touching = this.#cuts.filter(({ span }) => overlaps(span, range));
     return touching.length === this.#cuts.length ? this : new DeletedIntervals([], touching);
   }
 
@@ -91,7 +89,7 @@ export class DeletedIntervals {
     return new DeletedIntervals([], cuts);
   }
 
-  of(set: EncodedSeriesSet, series: number): readonly TimeSpan[] {
+  of(set: EncodedSeriesSet, series: number): readonly TimeRange[] {
     let found = NOTHING;
     for (const { span, selector } of this.#cuts) {
       if (selector.selects(set, series)) found = [...found, span];

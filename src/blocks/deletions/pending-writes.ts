@@ -1,4 +1,5 @@
 /** A pending series deletion would also delete what is written into its range now, such as corrected samples. Writers refuse those. */
+import { inclusive, overlaps } from "../../base/time-range.ts";
 import { parseSeriesSelector } from "../../promql/syntax/series-selector.ts";
 import { matchersLeft } from "../../storage/external-labels.ts";
 import type { Block } from "../../tsdb/block/block.ts";
@@ -22,9 +23,7 @@ export async function deletionsReaching(
   deletions: readonly SeriesDeletion[],
   open: () => Promise<{ readonly block: Block; readonly close?: () => Promise<void> }>,
 ): Promise<SeriesDeletion[]> {
-  const touching = deletions.filter(
-    ({ minTimeMs, maxTimeMs }) => minTimeMs < meta.maxTimeMs && maxTimeMs >= meta.minTimeMs,
-  );
+  const touching = deletions.filter((deletion) => overlaps(deletion, inclusive(meta)));
   if (touching.length === 0) return [];
   const labels = withoutOwnLabels(meta.thanos?.labels ?? {});
   const reaching: SeriesDeletion[] = [];

@@ -4,6 +4,7 @@
  */
 
 import { mapConcurrently } from "../../base/map-concurrently.ts";
+import type { TimeRange } from "../../base/time-range.ts";
 import { inSteps, perform, type Work } from "../../base/work.ts";
 import { METRIC_NAME } from "../../model/labels.ts";
 import type { Matcher, MatchType } from "../../model/matchers.ts";
@@ -18,7 +19,7 @@ import type {
 import { SymbolTexts } from "../../storage/symbol-texts.ts";
 import { seriesWhere } from "./cut-series.ts";
 import type { DeletedIntervals } from "./deleted-intervals.ts";
-import { spansLeft, type TimeSpan } from "./time-spans.ts";
+import { spansLeft } from "./time-spans.ts";
 
 type Selector = readonly Matcher[];
 
@@ -112,8 +113,8 @@ export class SurvivingSeries {
   /** The series that a deletion selects, and that have a sample which none reaches. A series may be in several sets. */
   async #selectedSurvivors(request: MatchRequest): Promise<EncodedSeriesSet[]> {
     const asked = new Set<string>();
-    const due = new Map<string, { span: TimeSpan; selectors: Selector[] }>();
-    const ask = ({ minTimeMs, maxTimeMs }: TimeSpan, selector: Selector): void => {
+    const due = new Map<string, { span: TimeRange; selectors: Selector[] }>();
+    const ask = ({ minTimeMs, maxTimeMs }: TimeRange, selector: Selector): void => {
       const key = `${minTimeMs} ${maxTimeMs}`;
       const probe = due.get(key) ?? { span: { minTimeMs, maxTimeMs }, selectors: [] };
       if (asked.size === asked.add(key + JSON.stringify(selector)).size) return;
@@ -130,7 +131,7 @@ export class SurvivingSeries {
       await mapConcurrently(probes, READS_AT_ONCE, async ({ span, selectors }) => {
         for (const set of await this.#seriesIn({ ...narrowed(request, selectors), ...span })) {
           // Where another deletion reaches a series too, the next round asks for what both leave.
-          const parts = new Map<string, TimeSpan>();
+          const parts = new Map<string, TimeRange>();
           const isUntouched = (series: number): boolean => {
             const left = spansLeft(span, this.#cuts.of(set, series));
             if (left[0] === span) return true;

@@ -1,5 +1,7 @@
 /** What the results of a merge or split of lossless copies say of themselves. */
+
 import { maxOf } from "../../base/arrays.ts";
+import type { BlockRange } from "../../base/time-range.ts";
 import { compactedSource, withShippedUntil } from "../../blocks/block-source.ts";
 import { contentsOf } from "../../blocks/content.ts";
 import { copyOf } from "../../blocks/copy-of.ts";
@@ -10,7 +12,6 @@ import { type BlockMeta, type BlockOrigin, RESOLUTIONS_MS } from "../../tsdb/blo
 import type { BlockDescription } from "../../tsdb/block/block-writer.ts";
 import { LOSSLESS_HINT } from "../../tsdb/block/lossless.ts";
 import { rangeOf } from "../plan/copy-merges.ts";
-import type { BlockRange } from "../plan/edits.ts";
 import type { Job } from "../plan/job.ts";
 import { ANCESTORS_MAX } from "./outputs.ts";
 

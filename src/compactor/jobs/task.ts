@@ -6,6 +6,7 @@
 import { assert } from "../../base/assert.ts";
 import { CorruptionError, errorMessage, OpError } from "../../base/errors.ts";
 import type { FileSystem } from "../../base/file-system.ts";
+import type { BlockRange } from "../../base/time-range.ts";
 import { withoutOwnLabels } from "../../blocks/own-labels.ts";
 import type { Block } from "../../tsdb/block/block.ts";
 import { verifyWrittenBlock } from "../../tsdb/block/block-digest.ts";
@@ -20,7 +21,7 @@ import { expectedDigests, UnsupportedChunksError } from "../merge/expected-diges
 import { type MergeOutput, mergeBlocks } from "../merge/merge-blocks.ts";
 import { mergeSource } from "../merge/merge-source.ts";
 import { SeriesEdits } from "../merge/series-edits.ts";
-import type { BlockEdits, BlockRange } from "../plan/edits.ts";
+import type { BlockEdits } from "../plan/edits.ts";
 import { type VerifyTask, verifyUpload } from "../upload/verify-upload.ts";
 import { StructureCheck } from "./verify-block.ts";
 import { verifyCopies } from "./verify-copy.ts";

@@ -4,9 +4,11 @@
  * Where only some of the series go into a block, its symbols are found by a pass over the labels before the one that writes. Else a block would
  * keep the texts of all series that were ever deleted, and each shard those of all others.
  */
+
 import type { FileSystem } from "../../base/file-system.ts";
 import { freeLargeBytes } from "../../base/free-bytes.ts";
-import { spansLeft, type TimeSpan } from "../../blocks/deletions/time-spans.ts";
+import type { TimeRange } from "../../base/time-range.ts";
+import { spansLeft } from "../../blocks/deletions/time-spans.ts";
 import { CHUNK_ENCODING } from "../../storage/encoded-series.ts";
 import { shardOfSeries } from "../../storage/series-shard.ts";
 import type { BlockMeta } from "../../tsdb/block/block-meta.ts";
@@ -166,7 +168,7 @@ class Merge {
   #addParts(
     batch: SeriesBatch,
     members: readonly SeriesCursor[],
-    cuts: readonly TimeSpan[],
+    cuts: readonly TimeRange[],
   ): boolean {
     let added = 0;
     for (const { ref, span, isWhole } of partsOf(members, cuts, this.#cutter)) {
@@ -190,14 +192,14 @@ function addWhole(batch: SeriesBatch, { set, series }: SeriesCursor): void {
 
 interface ChunkPart {
   readonly ref: ChunkRef;
-  readonly span: TimeSpan;
+  readonly span: TimeRange;
   readonly isWhole: boolean;
 }
 
 /** What is left of the chunks of a series, by time. */
 function partsOf(
   members: readonly SeriesCursor[],
-  cuts: readonly TimeSpan[],
+  cuts: readonly TimeRange[],
   cutter: WindowCutter,
 ): ChunkPart[] {
   const parts = mergedChunks(members).flatMap((ref) => {

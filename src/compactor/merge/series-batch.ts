@@ -1,4 +1,4 @@
-import type { TimeSpan } from "../../blocks/deletions/time-spans.ts";
+import type { TimeRange } from "../../base/time-range.ts";
 import type { EncodedSeriesSet } from "../../storage/encoded-series.ts";
 import type { ChunkRef } from "./merge-chunks.ts";
 import type { SeriesCursor } from "./series-cursor.ts";
@@ -69,7 +69,7 @@ export class SeriesBatch {
   }
 
   /** As `addChunks`, of one chunk, with the samples of this time only. */
-  addPart({ set, chunk }: ChunkRef, span: TimeSpan): void {
+  addPart({ set, chunk }: ChunkRef, span: TimeRange): void {
     const begin = set.chunkByteOffsets[chunk] as number;
     this.#describe(set, chunk, span, this.#data.length);
     this.#clipped.push(1);
@@ -128,7 +128,7 @@ export class SeriesBatch {
     for (const offsets of [symbolOffsets, labelOffsets, chunkOffsets]) offsets.push(0);
   }
 
-  #describe(set: EncodedSeriesSet, chunk: number, span: TimeSpan, offset: number): void {
+  #describe(set: EncodedSeriesSet, chunk: number, span: TimeRange, offset: number): void {
     const columns = this.#columns;
     columns.chunkMinTimesMs.push(span.minTimeMs);
     columns.chunkMaxTimesMs.push(span.maxTimeMs);

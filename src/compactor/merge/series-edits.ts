@@ -1,14 +1,14 @@
+import type { BlockRange, TimeRange } from "../../base/time-range.ts";
 import {
   DeletedIntervals,
   type ExternalLabels,
   SeriesSelector,
 } from "../../blocks/deletions/deleted-intervals.ts";
-import type { TimeSpan } from "../../blocks/deletions/time-spans.ts";
 import { CHUNK_ENCODING, type EncodedSeriesSet } from "../../storage/encoded-series.ts";
-import type { BlockEdits, BlockRange } from "../plan/edits.ts";
+import type { BlockEdits } from "../plan/edits.ts";
 import type { SeriesCursor } from "./series-cursor.ts";
 
-const EVERYTHING: readonly TimeSpan[] = [
+const EVERYTHING: readonly TimeRange[] = [
   { minTimeMs: Number.NEGATIVE_INFINITY, maxTimeMs: Number.POSITIVE_INFINITY },
 ];
 
@@ -61,7 +61,7 @@ export class SeriesEdits {
   }
 
   /** What goes of the series at which the cursor stands. */
-  cutsOf({ set, series }: SeriesCursor): readonly TimeSpan[] {
+  cutsOf({ set, series }: SeriesCursor): readonly TimeRange[] {
     return this.#hasExpired(set, series) ? EVERYTHING : this.#deletions.of(set, series);
   }
 

@@ -3,14 +3,16 @@
  * mapping or downsampling. It does share `eachSeries`, so it checks that grouping too, and the rule for which downsampled windows a
  * deletion removes.
  */
+
 import { Buffer } from "node:buffer";
 import { OpError } from "../../base/errors.ts";
+import type { TimeRange } from "../../base/time-range.ts";
 import { type EncodedSeriesSet, isSampleEncoding } from "../../storage/encoded-series.ts";
 import { chunkBytes, opaqueEncoding } from "../../storage/opaque-chunks.ts";
 import type { Block } from "../../tsdb/block/block.ts";
 import { seriesIdOf } from "../../tsdb/block/block-digest.ts";
 import type { SeriesSource } from "../../tsdb/block/series-source.ts";
-import { joinedRanges, remainingRanges, type TimeRange } from "../../tsdb/block/tombstones.ts";
+import { joinedRanges, remainingRanges } from "../../tsdb/block/tombstones.ts";
 import { readAggregates } from "../../tsdb/downsample/aggregate-chunk.ts";
 import { removedWindows } from "../../tsdb/downsample/window-extents.ts";
 import { eachSeries } from "./merge-series.ts";

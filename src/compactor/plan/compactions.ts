@@ -9,11 +9,13 @@
  *     12 h  |───────────────|───────────────|
  *      2 h  |──|──|──|──|──|──|             ^ here more is expected: 12 h windows, or their 2 h windows
  */
+
 import { pushAll } from "../../base/arrays.ts";
+import { type BlockRange, inclusive, overlaps } from "../../base/time-range.ts";
 import { copyOf } from "../../blocks/copy-of.ts";
 import type { BlockMeta } from "../../tsdb/block/block-meta.ts";
 import { type Job, jobOf } from "./job.ts";
-import { groupKey, overlaps, resolutionOf, shardOf } from "./stream.ts";
+import { groupKey, resolutionOf, shardOf } from "./stream.ts";
 
 export interface CompactionOptions {
   /** Ascending; each is a multiple of the one before. */
@@ -175,19 +177,17 @@ class WindowPlanner {
     });
   }
 
-  #isReady(window: TimeRange, level: number, blocks: readonly BlockMeta[]): boolean {
+  #isReady(window: BlockRange, level: number, blocks: readonly BlockMeta[]): boolean {
     const { rangesMs } = this.#options;
     // The last head block of a window is cut half a range after its end, and then uploaded.
     const isOver = this.#nowMs >= window.maxTimeMs + (rangesMs[0] ?? 0);
     const isAnyFresh = blocks.some((block) => isFresh(block, this.#options, this.#nowMs));
-    const isBusy = this.#work.busy.some((block) => overlaps(block, window));
+    const isBusy = this.#work.busy.some((block) => overlaps(inclusive(block), inclusive(window)));
     return (level === 0 || isOver) && !isAnyFresh && !isBusy;
   }
 }
 
-type TimeRange = Pick<BlockMeta, "minTimeMs" | "maxTimeMs">;
-
-export function windowStart({ minTimeMs }: TimeRange, rangeMs: number): number {
+export function windowStart({ minTimeMs }: BlockRange, rangeMs: number): number {
   return Math.floor(minTimeMs / rangeMs) * rangeMs;
 }
 

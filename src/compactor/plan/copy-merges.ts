@@ -4,16 +4,17 @@
  */
 
 import { maxOf, minOf } from "../../base/arrays.ts";
+import { type BlockRange, inclusive, overlaps } from "../../base/time-range.ts";
 import { EDIT_HINT } from "../../blocks/copy-of.ts";
 import { INDEX_FILE } from "../../blocks/layout.ts";
 import { type BlockMeta, RESOLUTIONS_MS } from "../../tsdb/block/block-meta.ts";
 import type { CompactionOptions } from "./compactions.ts";
 import { windowStart } from "./compactions.ts";
 import { dayCopiesOf } from "./day-copies.ts";
-import { type BlockRange, type DeletionPolicy, isPending } from "./edits.ts";
+import { type DeletionPolicy, isPending } from "./edits.ts";
 import type { Retention } from "./expiry.ts";
 import { type Job, jobOf } from "./job.ts";
-import { externalLabels, groupKey, overlaps } from "./stream.ts";
+import { externalLabels, groupKey } from "./stream.ts";
 
 const DAY_MS = 86_400_000;
 /** A merged index has every series of its range, so merging stops paying where series churn. */
@@ -66,7 +67,8 @@ export function planCopyMerges(
       const fits = indexesBytes <= indexesMaxBytes && !isExpiring(window, options.retention, nowMs);
       if (!isOver || !fits) return plan(inside, level + 1);
       // A backlog is written once, and not once for each range.
-      if (busy.get(labelsOf(first))?.some((block) => overlaps(block, window))) return [];
+      if (busy.get(labelsOf(first))?.some((block) => overlaps(inclusive(block), inclusive(window))))
+        return [];
       return mergeOf(inside, options.jobBlocksMax);
     });
   };
@@ -98,7 +100,9 @@ function mergeOf(blocks: readonly BlockMeta[], blocksMax: number): Job[] {
     const chosen: BlockMeta[] = [];
     for (const block of left) {
       const added = dayCopiesOf(block).filter((one) => !members.has(twinKey(one)));
-      const collides = added.some((one) => members.values().some((other) => overlaps(one, other)));
+      const collides = added.some((one) =>
+        members.values().some((other) => overlaps(inclusive(one), inclusive(other))),
+      );
       if (collides || chosen.length === blocksMax) continue;
       chosen.push(block);
       for (const one of added) members.set(twinKey(one), one);

@@ -2,14 +2,12 @@
  * What is left out of blocks when they are written: series that somebody deleted, and series whose period of retention is over. Each such
  * edit has an id, and a block says in `compaction.hints` which it has been through, so that it is written again once and not more.
  */
+import { type BlockRange, inclusive, overlaps, type TimeRange } from "../../base/time-range.ts";
 import type { SeriesDeletion } from "../../blocks/deletions/series-deletions.ts";
 import type { AppliedEdits, BlockMeta, SeriesExpiry } from "../../tsdb/block/block-meta.ts";
 import { expiryId, isWithin, type Retention, seriesExpiry } from "./expiry.ts";
 import { hasBeenThrough } from "./hints.ts";
 import type { Job } from "./job.ts";
-
-/** Half-open, as of blocks. */
-export type BlockRange = Pick<BlockMeta, "minTimeMs" | "maxTimeMs">;
 
 /** Of one block. Plain data: it goes to a thread. */
 export interface BlockEdits {
@@ -47,11 +45,8 @@ export function isPending(block: BlockMeta, policy: DeletionPolicy, nowMs: numbe
   return editsOf(block, policy, nowMs).ids.some((id) => !hasBeenThrough(block, id));
 }
 
-export function isTouchedBy(
-  { minTimeMs, maxTimeMs }: BlockRange,
-  deletion: Pick<SeriesDeletion, "minTimeMs" | "maxTimeMs">,
-): boolean {
-  return deletion.minTimeMs < maxTimeMs && deletion.maxTimeMs >= minTimeMs;
+export function isTouchedBy(block: BlockRange, deletion: TimeRange): boolean {
+  return overlaps(inclusive(block), deletion);
 }
 
 /** What the block loses if it is written with these edits. */

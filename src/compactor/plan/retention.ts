@@ -5,7 +5,9 @@
  *   - a resolution's period takes the blocks of that resolution only, and not before
  *     the coarser resolutions that are kept for longer exist, or can be made of what stays.
  */
+
 import { formatDuration } from "../../base/duration.ts";
+import { inclusive, overlaps } from "../../base/time-range.ts";
 import { hasHadTombstones, keepsTombstoned } from "../../blocks/cuts.ts";
 import type { BlockMeta } from "../../tsdb/block/block-meta.ts";
 import type { DeletionPolicy } from "./edits.ts";
@@ -78,9 +80,7 @@ function isLastToKnow(block: BlockMeta, left: readonly BlockMeta[]): boolean {
   if (!hasHadTombstones(block)) return false;
   const others = left.filter(
     (other) =>
-      other.minTimeMs < block.maxTimeMs &&
-      other.maxTimeMs > block.minTimeMs &&
-      seriesKey(other) === seriesKey(block),
+      overlaps(inclusive(other), inclusive(block)) && seriesKey(other) === seriesKey(block),
   );
   const knows = (one: BlockMeta, copy: BlockMeta): boolean =>
     resolutionOf(copy) >= Math.max(1, resolutionOf(one)) && keepsTombstoned(copy, one);

@@ -35,12 +35,6 @@ export function streamKey(meta: BlockMeta): string {
   return JSON.stringify([resolutionOf(meta), externalLabels(meta)]);
 }
 
-type TimeRange = Pick<BlockMeta, "minTimeMs" | "maxTimeMs">;
-
-export function overlaps(left: TimeRange, right: TimeRange): boolean {
-  return left.minTimeMs < right.maxTimeMs && left.maxTimeMs > right.minTimeMs;
-}
-
 /** The key of blocks that may be merged into one. */
 export function groupKey(meta: BlockMeta): string {
   const shard = shardOf(meta);

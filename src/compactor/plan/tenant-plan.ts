@@ -2,6 +2,7 @@
  * Everything there is to do for one tenant, from what lies in the bucket and the time of day. Pure: every compactor comes to the same
  * plan, and a page can show it.
  */
+import { inclusive, overlaps } from "../../base/time-range.ts";
 import { keepsTombstoned } from "../../blocks/cuts.ts";
 import type { DeletionMark } from "../../blocks/deletion-mark.ts";
 import type { BlockMeta } from "../../tsdb/block/block-meta.ts";
@@ -16,7 +17,7 @@ import { type Job, writesLossless } from "./job.ts";
 import { type RedundantBlock, redundantBlocks } from "./redundant.ts";
 import { type ExpiredBlock, expiredBlocks } from "./retention.ts";
 import { planRewrites } from "./rewrites.ts";
-import { overlaps, resolutionOf, seriesKey, streamKey } from "./stream.ts";
+import { resolutionOf, seriesKey, streamKey } from "./stream.ts";
 import { Successors } from "./successors.ts";
 
 export interface TenantBlocks {
@@ -82,7 +83,10 @@ export function planTenant(tenant: TenantBlocks, options: PlanOptions, nowMs: nu
     first !== undefined &&
     (kind === "downsample" || !isRaw(first)) &&
     (!isStored(first) ||
-      toSplit.some((block) => overlaps(block, first) && seriesKey(block) === seriesKey(first)));
+      toSplit.some(
+        (block) =>
+          overlaps(inclusive(block), inclusive(first)) && seriesKey(block) === seriesKey(first),
+      ));
   // The members that are left are those of corrupt blocks, which are the operator's to delete.
   const ready = plan.jobs
     .filter((job) => !waits(job))
@@ -215,7 +219,7 @@ function isRaw(block: BlockMeta): boolean {
 function overlapping(blocks: readonly BlockMeta[], marked: ReadonlySet<string>): string[] {
   const others = blocks.filter(({ ulid }) => marked.has(ulid));
   const hides = (a: BlockMeta, b: BlockMeta): boolean =>
-    overlaps(a, b) && streamKey(a) === streamKey(b);
+    overlaps(inclusive(a), inclusive(b)) && streamKey(a) === streamKey(b);
   return blocks
     .filter((block) => others.some((other) => hides(block, other)))
     .map(({ ulid }) => ulid);

@@ -1,9 +1,10 @@
 /** Reads series by their SeriesId, from a tenant's head and local blocks. */
+
 import { maxOf, minOf } from "../../base/arrays.ts";
 import type { Clock } from "../../base/clock.ts";
+import { inclusive, overlaps, type TimeRange } from "../../base/time-range.ts";
 import { pause, type Turns } from "../../base/turns.ts";
 import { mapInSteps } from "../../base/work.ts";
-import type { TimeSpan } from "../../blocks/deletions/time-spans.ts";
 import type { EncodedChunk } from "../../kernel/host/chunk-kernel.ts";
 import { addChunks, BlockSummary } from "../../replication/repair/block-summary.ts";
 import type { Block } from "../../tsdb/block/block.ts";
@@ -13,7 +14,7 @@ import type { Tenant } from "../tenants.ts";
 const SERIES_AT_ONCE = 256;
 const SUMMARY_IDLE_MS = 5 * 60_000;
 
-export interface Lookup extends TimeSpan {
+export interface Lookup extends TimeRange {
   /** The SeriesId, as four words. */
   readonly id: ArrayLike<number>;
 }
@@ -67,11 +68,11 @@ export class SamplesById {
   }
 
   /** The head is read first, so a cut in between hides nothing. */
-  async #chunksOf(tenant: Tenant, ids: Uint32Array, span: TimeSpan): Promise<EncodedChunk[][]> {
+  async #chunksOf(tenant: Tenant, ids: Uint32Array, span: TimeRange): Promise<EncodedChunk[][]> {
     const found = await tenant.head.scan.chunksOfIds(ids, span);
-    for (const { ulid, minTimeMs, maxTimeMs } of tenant.blocks.metas) {
-      if (minTimeMs > span.maxTimeMs || maxTimeMs <= span.minTimeMs) continue;
-      await tenant.blocks.readOne(ulid, async (block) => {
+    for (const meta of tenant.blocks.metas) {
+      if (!overlaps(inclusive(meta), span)) continue;
+      await tenant.blocks.readOne(meta.ulid, async (block) => {
         const summary = await this.#summaryOf(block);
         const seriesByRef = new Map<number, number>();
         for (let series = 0; series < found.length; series++) {

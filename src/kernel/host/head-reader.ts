@@ -1,16 +1,12 @@
 import { OpError } from "../../base/errors.ts";
 import { copyText, stringsOf, type TextColumn } from "../../base/text-column.ts";
+import type { TimeRange } from "../../base/time-range.ts";
 import { finish, inSteps, type Work } from "../../base/work.ts";
 import * as Reads from "../layout/head-reads.ts";
 import { type CollectedPiece, type CollectedSeries, joinPieces } from "./collected-series.ts";
 import type { WalIds } from "./head-exports.ts";
 import { asBytes, type HeadMemory, toInt64, toUint32 } from "./head-memory.ts";
 import { PairBatch } from "./pair-batch.ts";
-
-interface TimeRange {
-  readonly minTimeMs: number;
-  readonly maxTimeMs: number;
-}
 
 type CollectLimits = Pick<CollectRequest, "seriesMax" | "chunksMax" | "chunkBytesMax">;
 

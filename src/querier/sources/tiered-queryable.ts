@@ -12,9 +12,9 @@
  */
 
 import { errorMessage, OpError } from "../../base/errors.ts";
+import type { TimeRange } from "../../base/time-range.ts";
 import { perform } from "../../base/work.ts";
 import { isUpload } from "../../blocks/block-source.ts";
-import type { ChosenRange } from "../../blocks/choose-blocks.ts";
 import { isAborted, isClientError } from "../../rpc/request-faults.ts";
 import { type EncodedSeriesSet, emptySeriesSet } from "../../storage/encoded-series.ts";
 import {
@@ -63,7 +63,7 @@ const noTexts = (): string[] => [];
 interface TierPlan {
   readonly scope: BlocksScope | undefined;
   /** The range read from ingesters; undefined if downsampled blocks cover everything. */
-  readonly recent: ChosenRange | undefined;
+  readonly recent: TimeRange | undefined;
   /** The range ends before `completeSinceMs` and `freshSinceMs`: ingesters add only samples not yet uploaded. */
   readonly isOld: boolean;
   readonly warnings: readonly string[];
@@ -205,7 +205,7 @@ export class TieredQueryable implements Queryable {
 
   async #planTiers(
     tenant: string,
-    request: ChosenRange & Pick<SelectRequest, "partial" | "shard" | "reportDigest">,
+    request: TimeRange & Pick<SelectRequest, "partial" | "shard" | "reportDigest">,
     choice: ResolutionChoice,
   ): Promise<TierPlan> {
     const { minTimeMs, maxTimeMs } = request;

@@ -1,13 +1,9 @@
 /** Finds the cacheable steps of a query: those that read no samples that may still change. */
+
 import { maxOf, minOf } from "../../base/arrays.ts";
+import type { TimeRange } from "../../base/time-range.ts";
 import { type QueryPlan, readTimes } from "../../promql/plan/plan.ts";
 import type { QueryWindow } from "../../query/window.ts";
-
-/** Inclusive bounds. */
-export interface TimeRange {
-  readonly minTimeMs: number;
-  readonly maxTimeMs: number;
-}
 
 /** The range of samples that the window's steps read; undefined if they read none. */
 export function readRange(plan: QueryPlan, window: QueryWindow): TimeRange | undefined {

@@ -1,11 +1,12 @@
 /** Looks up and stores the cached extents of one range query. */
 
 import { must } from "../../base/assert.ts";
+import type { TimeRange } from "../../base/time-range.ts";
 import type { Share } from "../../base/work.ts";
 import type { PlannedQuery } from "../../query/planned-query.ts";
 import type { QueryWindow } from "../../query/window.ts";
 import type { Split } from "../split/intervals.ts";
-import { cacheableWindow, readRange, type TimeRange } from "./cacheable.ts";
+import { cacheableWindow, readRange } from "./cacheable.ts";
 import { coverSplit, type Extent, type Found, type Gap } from "./extents.ts";
 import { type FrontendCache, invalidationStateOf } from "./frontend-cache.ts";
 import type { InvalidationState } from "./invalidation-state.ts";

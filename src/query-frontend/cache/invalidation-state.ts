@@ -9,7 +9,8 @@ import { minOf } from "../../base/arrays.ts";
 import type { Clock } from "../../base/clock.ts";
 import { SharedRounds } from "../../base/shared-rounds.ts";
 import { sparseLru } from "../../base/sparse-lru.ts";
-import { blockFacts, overlaps } from "../../blocks/block-facts.ts";
+import { overlaps, type TimeRange } from "../../base/time-range.ts";
+import { blockFacts } from "../../blocks/block-facts.ts";
 import type { BucketIndex } from "../../blocks/bucket-index.ts";
 import type { DeletedTenants } from "../../blocks/deleted-tenants.ts";
 import type { KnownState } from "../../blocks/deletions/known-deletions.ts";
@@ -17,7 +18,6 @@ import { blocksDigest, type DigestedState, isOwnState } from "../../blocks/state
 import type { Limits } from "../../model/limits.ts";
 import { tenantsOf } from "../../query/tenants.ts";
 import { HOUR_MS, type LateSamples, mergeLateSamples } from "../../storage/late-samples.ts";
-import type { TimeRange } from "./cacheable.ts";
 
 export interface InvalidationState {
   readonly late: LateSamples;

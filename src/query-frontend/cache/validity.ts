@@ -1,7 +1,7 @@
 /** Decides whether a cached result is still valid. */
+import type { TimeRange } from "../../base/time-range.ts";
 import type { Limits } from "../../model/limits.ts";
 import { HOUR_MS } from "../../storage/late-samples.ts";
-import type { TimeRange } from "./cacheable.ts";
 import { CLOCK_MARGIN_MS, type InvalidationState, NEVER_VALID } from "./invalidation-state.ts";
 
 export interface Validation {

@@ -2,7 +2,7 @@
  * Which samples a local block has of each series, in 46 bytes a series. A peer's head has its series in another order than a block,
  * so looking each of them up in the block itself would read all of the block again for every page.
  */
-import type { TimeSpan } from "../../blocks/deletions/time-spans.ts";
+import type { TimeRange } from "../../base/time-range.ts";
 import type { EncodedChunk } from "../../kernel/host/chunk-kernel.ts";
 import type { Block } from "../../tsdb/block/block.ts";
 import { seriesIdOf } from "../../tsdb/block/block-digest.ts";
@@ -19,7 +19,7 @@ const NEAR_REFS = 1024;
 
 export class BlockSummary {
   /** Samples outside of it are not described. */
-  readonly span: TimeSpan;
+  readonly span: TimeRange;
   /** Open addressing: the first 64 bits of a SeriesId, and its row plus one. */
   readonly #slots: Uint32Array;
   readonly #refs: Uint32Array;
@@ -27,7 +27,7 @@ export class BlockSummary {
   readonly #times: Float64Array;
   #count = 0;
 
-  private constructor(span: TimeSpan, seriesMax: number) {
+  private constructor(span: TimeRange, seriesMax: number) {
     this.span = span;
     this.#slots = new Uint32Array(3 * (Math.ceil(1.5 * seriesMax) + 1));
     this.#refs = new Uint32Array(seriesMax);
@@ -36,7 +36,7 @@ export class BlockSummary {
 
   static async of(
     block: Block,
-    span: TimeSpan,
+    span: TimeRange,
     { codec, pause }: { readonly codec: SampleCodec; readonly pause: () => Promise<void> },
   ): Promise<BlockSummary> {
     const all = await block.refs([]);
@@ -66,7 +66,7 @@ export class BlockSummary {
     return this.#refs[row] as number;
   }
 
-  spanAt(row: number): TimeSpan {
+  spanAt(row: number): TimeRange {
     const times = this.#times;
     return { minTimeMs: times[3 * row] as number, maxTimeMs: times[3 * row + 1] as number };
   }
@@ -104,7 +104,7 @@ export class BlockSummary {
 export async function addChunks(
   block: Block,
   seriesByRef: ReadonlyMap<number, number>,
-  span: TimeSpan,
+  span: TimeRange,
   found: readonly EncodedChunk[][],
 ): Promise<void> {
   for (const near of neighbours(Uint32Array.from(seriesByRef.keys()).sort())) {

@@ -1,4 +1,4 @@
-import type { TimeSpan } from "../../blocks/deletions/time-spans.ts";
+import type { TimeRange } from "../../base/time-range.ts";
 import type { EncodedChunk } from "../../kernel/host/chunk-kernel.ts";
 import type { EncodedSeriesSet } from "../../storage/encoded-series.ts";
 import { ChunkList } from "../../tsdb/block/merge-chunks.ts";
@@ -15,7 +15,7 @@ export class MissingSamples {
   of(
     page: EncodedSeriesSet,
     own: readonly EncodedChunk[][],
-    span: TimeSpan,
+    span: TimeRange,
   ): EncodedSeriesSet | undefined {
     const chunks = new ChunkList();
     const chunkOffsets = [0];

@@ -1,5 +1,5 @@
 /** Finds what this ingester has of the series in a peer's page. */
-import type { TimeSpan } from "../../blocks/deletions/time-spans.ts";
+import { inclusive, overlaps, type TimeRange } from "../../base/time-range.ts";
 import type { EncodedChunk } from "../../kernel/host/chunk-kernel.ts";
 import type { EncodedSeriesSet } from "../../storage/encoded-series.ts";
 import type { Block } from "../../tsdb/block/block.ts";
@@ -13,7 +13,7 @@ interface Search {
   readonly page: EncodedSeriesSet;
   /** Four words for each series of the page. */
   readonly ids: Uint32Array;
-  readonly span: TimeSpan;
+  readonly span: TimeRange;
   readonly found: EncodedChunk[][];
 }
 
@@ -29,7 +29,7 @@ export class OwnSamples {
   }
 
   /** By series of the page, chunks with the timestamps that are here. The head is read first, so a cut in between hides nothing. */
-  async of(tenant: Tenant, page: EncodedSeriesSet, span: TimeSpan): Promise<EncodedChunk[][]> {
+  async of(tenant: Tenant, page: EncodedSeriesSet, span: TimeRange): Promise<EncodedChunk[][]> {
     const ids = new Uint32Array(4 * page.seriesCount);
     for (let series = 0; series < page.seriesCount; series++) {
       ids.set(seriesIdOf(page, series), 4 * series);
@@ -37,9 +37,9 @@ export class OwnSamples {
     if (page.seriesCount === 0) return [];
     const found = await tenant.head.scan.chunksOfIds(ids, span);
     const search = { page, ids, span, found };
-    for (const { ulid, minTimeMs, maxTimeMs } of tenant.blocks.metas) {
-      if (minTimeMs > span.maxTimeMs || maxTimeMs <= span.minTimeMs) continue;
-      await tenant.blocks.readOne(ulid, (block) => this.#searchBlock(block, search));
+    for (const meta of tenant.blocks.metas) {
+      if (!overlaps(inclusive(meta), span)) continue;
+      await tenant.blocks.readOne(meta.ulid, (block) => this.#searchBlock(block, search));
     }
     return found;
   }
@@ -61,7 +61,7 @@ export class OwnSamples {
     await addChunks(block, seriesByRef, span, found);
   }
 
-  async #summaryOf(block: Block, { minTimeMs, maxTimeMs }: TimeSpan): Promise<BlockSummary> {
+  async #summaryOf(block: Block, { minTimeMs, maxTimeMs }: TimeRange): Promise<BlockSummary> {
     const { meta } = block;
     const span = {
       minTimeMs: Math.max(minTimeMs, meta.minTimeMs),

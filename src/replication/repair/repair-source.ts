@@ -4,6 +4,7 @@ import { LRUCache } from "lru-cache";
 import { maxOf } from "../../base/arrays.ts";
 import type { Clock } from "../../base/clock.ts";
 import { OpError } from "../../base/errors.ts";
+import { inclusive, overlaps } from "../../base/time-range.ts";
 import { pause } from "../../base/turns.ts";
 import { ulidTimeMs } from "../../base/ulid.ts";
 import { RingKeyHasher } from "../../kernel/host/series-id.ts";
@@ -179,7 +180,7 @@ export class RepairSource implements RepairPeer {
     };
     if (page.next !== undefined) return page;
     const [ulid] = this.#blocksSince(tenant, request.sinceMs)
-      .filter((meta) => meta.minTimeMs <= request.maxTimeMs && meta.maxTimeMs > request.minTimeMs)
+      .filter((meta) => overlaps(inclusive(meta), request))
       .map((meta) => meta.ulid)
       .filter((other) => isHead || other > part)
       .sort();
@@ -188,7 +189,7 @@ export class RepairSource implements RepairPeer {
 
   async #ofHead({ name, head }: Tenant, request: RepairPageRequest): Promise<Part> {
     const { minTimeMs = Infinity, maxTimeMs = -Infinity } = head.stats;
-    if (minTimeMs > request.maxTimeMs || maxTimeMs < request.minTimeMs) {
+    if (!overlaps({ minTimeMs, maxTimeMs }, request)) {
       return { set: emptySeriesSet(), scannedSeries: 0 };
     }
     const { scan } = head;

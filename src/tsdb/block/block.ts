@@ -1,5 +1,6 @@
 import type { ByteSource } from "../../base/byte-source.ts";
 import { STRING_BYTES } from "../../base/text-column.ts";
+import type { TimeRange } from "../../base/time-range.ts";
 import { perform } from "../../base/work.ts";
 import { compileSetsInSteps, type PatternCache } from "../../model/compiled-matcher.ts";
 import { MatcherTests } from "../../model/matcher-tests.ts";
@@ -31,7 +32,7 @@ import { type EntryFilter, readSeriesEntries, type SeriesEntries } from "./serie
 import type { SeriesSource } from "./series-source.ts";
 import { nameSymbols, readLabelTexts, valueTexts } from "./series-texts.ts";
 import { type ClippedSet, withoutTombstonedWindows } from "./tombstoned-windows.ts";
-import { joinedRanges, type TimeRange, type Tombstones } from "./tombstones.ts";
+import { joinedRanges, type Tombstones } from "./tombstones.ts";
 
 export interface BlockFiles {
   readonly meta: BlockMeta;

@@ -1,6 +1,6 @@
 /** A lossless copy has every sample of its raw blocks, in packed chunks. It is stored where 5 m copies are, and read as raw data. */
+import type { TimeRange } from "../../base/time-range.ts";
 import type { BlockMeta } from "./block-meta.ts";
-import type { TimeRange } from "./tombstones.ts";
 
 const DAY_MS = 86_400_000;
 

@@ -4,14 +4,15 @@
  *
  * Zeros and stale markers do not vote: they yield to any other value (kernel/assembly/chunk/columns.ts).
  */
+
 import { maxOf } from "../../base/arrays.ts";
 import { OpError } from "../../base/errors.ts";
+import type { TimeRange } from "../../base/time-range.ts";
 import { ChunkKernel, type EncodedChunk } from "../../kernel/host/chunk-kernel.ts";
 import { CHUNK_ENCODING, isSampleEncoding } from "../../storage/encoded-series.ts";
 import type { Copy, Reconcile } from "../../storage/reconcile.ts";
 import { type Preferred, rankAt, SampleCodec } from "./sample-codec.ts";
 import { chunksOf } from "./series-chunks.ts";
-import type { TimeRange } from "./tombstones.ts";
 
 /** Called for each run of chunks in which copies differ. `isTied`: no value has the most copies at some time. */
 export type OnConflict = (isTied: boolean, span: TimeRange) => void;

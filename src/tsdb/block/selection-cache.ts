@@ -6,12 +6,12 @@
 import { Buffer } from "node:buffer";
 import { LRUCache } from "lru-cache";
 import type { ProcessMemory } from "../../base/process-memory.ts";
+import type { TimeRange } from "../../base/time-range.ts";
 import { copyBytes, type Work } from "../../base/work.ts";
 import { type EncodedSeriesSet, sizeBytesOf } from "../../storage/encoded-series.ts";
 import type { SelectRequest } from "../../storage/queryable.ts";
 import type { BlockHeader } from "./block-header.ts";
 import type { ChunkEdges } from "./series-entries.ts";
-import type { TimeRange } from "./tombstones.ts";
 
 export interface Selection {
   readonly set: EncodedSeriesSet;

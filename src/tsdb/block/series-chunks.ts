@@ -1,6 +1,6 @@
+import type { TimeRange } from "../../base/time-range.ts";
 import type { EncodedChunk } from "../../kernel/host/chunk-kernel.ts";
 import type { EncodedSeriesSet } from "../../storage/encoded-series.ts";
-import type { TimeRange } from "./tombstones.ts";
 
 /** Adds the chunks of a series, narrowed to a span, to `chunks` and returns these. */
 export function chunksOf(

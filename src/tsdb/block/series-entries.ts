@@ -1,4 +1,5 @@
 import type { ByteSource } from "../../base/byte-source.ts";
+import type { TimeRange } from "../../base/time-range.ts";
 import { inSteps, perform } from "../../base/work.ts";
 import { SERIES_ALIGNMENT } from "./block-files.ts";
 import type { BlockHeader } from "./block-header.ts";
@@ -8,7 +9,7 @@ import { readFrames } from "./read-frames.ts";
 import type { ReadContext } from "./read-ranges.ts";
 import { SectionReader } from "./section-reader.ts";
 import type { OpenIndex } from "./select-series.ts";
-import { joinedRanges, remainingRanges, type TimeRange, type Tombstones } from "./tombstones.ts";
+import { joinedRanges, remainingRanges, type Tombstones } from "./tombstones.ts";
 
 /** Few entries are longer than the guess. A million chunks need less than the limit. */
 const FRAME_SIZES = { guessBytes: 512, limitBytes: 16 * 1024 * 1024 };

@@ -3,15 +3,10 @@
  */
 
 import { ByteWriter } from "../../base/byte-writer.ts";
+import type { TimeRange } from "../../base/time-range.ts";
 import { TOMBSTONES_MAGIC, TOMBSTONES_VERSION } from "./block-files.ts";
 import { MAP_ENTRIES_MAX } from "./block-limits.ts";
 import { SectionReader, writeChecksum } from "./section-reader.ts";
-
-/** Inclusive. */
-export interface TimeRange {
-  readonly minTimeMs: number;
-  readonly maxTimeMs: number;
-}
 
 /** By series ref; the ranges of a series ascend and neither overlap nor touch. */
 export type Tombstones = ReadonlyMap<number, readonly TimeRange[]>;

@@ -1,11 +1,11 @@
 import { ByteWriter } from "../../base/byte-writer.ts";
+import type { TimeRange } from "../../base/time-range.ts";
 import { ChunkKernel, type Columns } from "../../kernel/host/chunk-kernel.ts";
 import { CHUNK_ENCODING, type EncodedSeriesSet } from "../../storage/encoded-series.ts";
 import { chunkBytes, opaqueEncoding } from "../../storage/opaque-chunks.ts";
 import { AGGREGATES } from "../../storage/queryable.ts";
 import { windowStart } from "../../storage/window-chunk.ts";
 import { windowCounts } from "../block/sample-counts.ts";
-import type { TimeRange } from "../block/tombstones.ts";
 import { type AggregateParts, readAggregates, writeAggregates } from "./aggregate-chunk.ts";
 import { type KeptWindows, keepWindows } from "./keep-windows.ts";
 import { removedWindows, windowExtents } from "./window-extents.ts";

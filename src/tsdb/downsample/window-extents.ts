@@ -1,8 +1,8 @@
 /** When the samples of a downsampled chunk may lie. Every kind of deletion removes a window if it reaches into its extent. */
+import { overlaps, type TimeRange } from "../../base/time-range.ts";
 import { ChunkKernel } from "../../kernel/host/chunk-kernel.ts";
 import { decodeSpans } from "../../storage/span-codec.ts";
 import { windowStart } from "../../storage/window-chunk.ts";
-import type { TimeRange } from "../block/tombstones.ts";
 import type { AggregateParts } from "./aggregate-chunk.ts";
 
 let kernel: ChunkKernel | undefined;
@@ -41,7 +41,7 @@ export function removedWindows(
   const removed: TimeRange[] = [];
   let isInRun = false;
   for (const { minTimeMs, maxTimeMs } of windowExtents(parts, resolutionMs)) {
-    const isCut = cuts.some((cut) => cut.minTimeMs <= maxTimeMs && cut.maxTimeMs >= minTimeMs);
+    const isCut = cuts.some((cut) => overlaps(cut, { minTimeMs, maxTimeMs }));
     if (isCut) {
       const startMs = windowStart(minTimeMs, resolutionMs);
       const run = isInRun ? removed.pop() : undefined;

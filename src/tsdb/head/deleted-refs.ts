@@ -1,7 +1,8 @@
+import type { TimeRange } from "../../base/time-range.ts";
 import { inSteps, type Work } from "../../base/work.ts";
 import type { HeadReader } from "../../kernel/host/head-reader.ts";
 import type { CompiledMatcher } from "../../model/compiled-matcher.ts";
-import { joinedRanges, remainingRanges, type TimeRange } from "../block/tombstones.ts";
+import { joinedRanges, remainingRanges } from "../block/tombstones.ts";
 import { RefSet } from "./ref-set.ts";
 import { selectRefs } from "./select-refs.ts";
 

@@ -1,3 +1,4 @@
+import type { TimeRange } from "../../base/time-range.ts";
 import type { EncodedChunk } from "../../kernel/host/chunk-kernel.ts";
 import type { HeadReader } from "../../kernel/host/head-reader.ts";
 import type { EncodedSeriesSet } from "../../storage/encoded-series.ts";
@@ -7,12 +8,6 @@ import type { HeadChunkFiles } from "../head-chunks/head-chunk-files.ts";
 import { chunksOfRefs } from "./select-chunks.ts";
 
 const NO_LIMITS = { seriesMax: 0, chunksMax: 0, chunkBytesMax: 0 };
-
-/** Inclusive on both ends. */
-interface TimeRange {
-  readonly minTimeMs: number;
-  readonly maxTimeMs: number;
-}
 
 /** Reads a head by refs, a few series at a time. Get a new one after every await: a rebuild renumbers the series. */
 export class HeadScan {

@@ -1,4 +1,5 @@
 import { STRING_BYTES } from "../../base/text-column.ts";
+import type { TimeRange } from "../../base/time-range.ts";
 import type { Work } from "../../base/work.ts";
 import type { HeadReader } from "../../kernel/host/head-reader.ts";
 import type { PairBatch } from "../../kernel/host/pair-batch.ts";
@@ -23,8 +24,6 @@ interface Selection {
   readonly refs: Uint32Array;
   readonly set: RefSet;
 }
-
-type TimeRange = Pick<SeriesRequest, "minTimeMs" | "maxTimeMs">;
 
 export interface LabelsWanted {
   /** 0 = unlimited. */

@@ -1,12 +1,12 @@
+import type { BlockRange } from "../../base/time-range.ts";
 import { isLossless } from "../../tsdb/block/lossless.ts";
 import { formatDuration } from "../format.ts";
 import { type BucketBlock, resolutionOf } from "./blocks-source.ts";
-import type { TimeRange } from "./time-lanes.ts";
 
 const DAY_MS = 86_400_000;
 
 /** Half-open, UTC, to the minute; days where both ends are midnight: "2026-01-02 12:00 – 14:00", "2026-01-02 – 2026-01-03". */
-export function rangeText({ minTimeMs, maxTimeMs }: TimeRange): string {
+export function rangeText({ minTimeMs, maxTimeMs }: BlockRange): string {
   const isDays = minTimeMs % DAY_MS === 0 && maxTimeMs % DAY_MS === 0;
   const from = minuteText(minTimeMs);
   const to = minuteText(maxTimeMs);

@@ -1,11 +1,12 @@
 /** A tenant's blocks on a time line, with what a legend, a choice of times and the details of one block need. */
+import { inclusive, overlaps } from "../../base/time-range.ts";
 import { isLossless } from "../../tsdb/block/lossless.ts";
 import { formatBytes, formatCount, formatNumberOf, formatSome, formatTime } from "../format.ts";
 import { type Html, html } from "../html.ts";
 import { blockLanes } from "./block-lanes.ts";
 import { blockPanel } from "./block-panel.ts";
 import { type BucketBlock, resolutionOf, sizeOf, type TenantBlocks } from "./blocks-source.ts";
-import { inRows, overlaps } from "./time-lanes.ts";
+import { inRows } from "./time-lanes.ts";
 import { type Lane, timeLine } from "./time-line.ts";
 import { type TimeWindow, timeWindow, WINDOW_RANGES } from "./time-window.ts";
 
@@ -36,7 +37,7 @@ export function blocksView(content: TenantBlocks, options: BlocksViewOptions): B
     nowMs,
   );
   const hrefOf = (ulid: string): string => withParameters(parameters, { block: ulid });
-  const shown = blocks.filter(({ meta }) => overlaps(meta, window));
+  const shown = blocks.filter(({ meta }) => overlaps(inclusive(meta), inclusive(window)));
   const chosen = parameters.get("block");
   return {
     window,

@@ -1,10 +1,5 @@
 /** Puts what lasts from one time to another into rows, so that nothing lies on top of something else. */
-
-/** Half-open. */
-export interface TimeRange {
-  readonly minTimeMs: number;
-  readonly maxTimeMs: number;
-}
+import type { BlockRange } from "../../base/time-range.ts";
 
 export interface Placed<Item> {
   readonly item: Item;
@@ -15,7 +10,7 @@ export interface Placed<Item> {
 /** Each one into the first row that has room: as few rows as can be. Of those that begin together, the longest comes first. */
 export function inRows<Item>(
   items: readonly Item[],
-  rangeOf: (item: Item) => TimeRange,
+  rangeOf: (item: Item) => BlockRange,
 ): Placed<Item>[] {
   const sorted = items
     .map((item) => ({ item, range: rangeOf(item) }))
@@ -31,8 +26,4 @@ export function inRows<Item>(
     ends[row] = range.maxTimeMs;
     return { item, row };
   });
-}
-
-export function overlaps(left: TimeRange, right: TimeRange): boolean {
-  return left.minTimeMs < right.maxTimeMs && left.maxTimeMs > right.minTimeMs;
 }

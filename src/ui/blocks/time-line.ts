@@ -2,9 +2,10 @@
  * Bars on a time line: time goes to the right, one lane below the other, and what overlaps in a lane lies in rows of its own. Places are
  * parts of the width, so that the drawing fits every screen and its text stays as large as that of the page.
  */
+import { type BlockRange, inclusive, overlaps } from "../../base/time-range.ts";
 import { formatCount } from "../format.ts";
 import { type Html, html } from "../html.ts";
-import { inRows, overlaps, type Placed, type TimeRange } from "./time-lanes.ts";
+import { inRows, type Placed } from "./time-lanes.ts";
 import { ticksOf } from "./time-window.ts";
 
 export interface Lane {
@@ -14,7 +15,7 @@ export interface Lane {
   readonly bars: readonly Bar[];
 }
 
-export interface Bar extends TimeRange {
+export interface Bar extends BlockRange {
   /** Rows of tables with the same key light up with it. */
   readonly key: string;
   /** Asked only of those that are drawn. */
@@ -44,7 +45,7 @@ const NARROWEST = 0.0015;
 const TEXT_WIDTH = 0.075;
 const GAP_WIDTH = 0.004;
 
-export function timeLine(lanes: readonly Lane[], window: TimeRange, label: string): Html {
+export function timeLine(lanes: readonly Lane[], window: BlockRange, label: string): Html {
   let top = 0;
   const drawn = lanes.map((lane) => {
     const { height, content } = drawLane(lane, window, top);
@@ -65,8 +66,8 @@ ${HATCHES}${ticks.map(({ timeMs, text }) => {
 /** So that what a bar means does not hang on its colour. */
 const HATCHES = html`<defs><pattern id="leaving-block" width="6" height="6" patternUnits="userSpaceOnUse" patternTransform="rotate(45)"><rect width="2.5" height="6" class="stripe"/></pattern></defs>`;
 
-function drawLane(lane: Lane, window: TimeRange, top: number): { height: number; content: Html } {
-  const seen = lane.bars.filter((bar) => overlaps(bar, window));
+function drawLane(lane: Lane, window: BlockRange, top: number): { height: number; content: Html } {
+  const seen = lane.bars.filter((bar) => overlaps(inclusive(bar), inclusive(window)));
   const latest = seen.toSorted((left, right) => left.minTimeMs - right.minTimeMs).slice(-BARS_MAX);
   const placed = inRows(latest, (bar) => bar);
   const rows = placed.reduce((most, { row }) => Math.max(most, row + 1), 1);
@@ -89,7 +90,7 @@ interface Place {
   readonly pitch: number;
 }
 
-function drawBar({ item, row }: Placed<Bar>, window: TimeRange, { top, pitch }: Place): Html {
+function drawBar({ item, row }: Placed<Bar>, window: BlockRange, { top, pitch }: Place): Html {
   const from = Math.max(0, partOf(item.minTimeMs, window));
   const to = Math.min(1, partOf(item.maxTimeMs, window));
   const width = Math.max(NARROWEST, to - from);
@@ -113,7 +114,7 @@ function drawBar({ item, row }: Placed<Bar>, window: TimeRange, { top, pitch }: 
 `;
 }
 
-function partOf(timeMs: number, { minTimeMs, maxTimeMs }: TimeRange): number {
+function partOf(timeMs: number, { minTimeMs, maxTimeMs }: BlockRange): number {
   return (timeMs - minTimeMs) / (maxTimeMs - minTimeMs);
 }
 

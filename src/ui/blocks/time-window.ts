@@ -1,5 +1,5 @@
 /** The part of time that a page of blocks shows: `?range=7d`, and with `end=` (ms) an earlier one. */
-import type { TimeRange } from "./time-lanes.ts";
+import type { BlockRange } from "../../base/time-range.ts";
 
 const HOUR_MS = 3_600_000;
 const DAY_MS = 24 * HOUR_MS;
@@ -12,7 +12,7 @@ export const WINDOW_RANGES: readonly { readonly name: string; readonly lengthMs:
   { name: "1y", lengthMs: 365 * DAY_MS },
 ];
 
-export interface TimeWindow extends TimeRange {
+export interface TimeWindow extends BlockRange {
   /** One of WINDOW_RANGES; undefined: all there is. */
   readonly range: string | undefined;
   /** Where `end` would be for the windows beside this one; undefined: there is nothing. */
@@ -22,7 +22,7 @@ export interface TimeWindow extends TimeRange {
 
 /** `ranges`: of all blocks. The window ends now at the latest, so that the part that is not in blocks yet is seen. */
 export function timeWindow(
-  ranges: readonly TimeRange[],
+  ranges: readonly BlockRange[],
   parameters: URLSearchParams,
   nowMs: number,
 ): TimeWindow {
@@ -66,7 +66,7 @@ const MONTH_MS = 30.4 * DAY_MS;
 const TICKS_MAX = 6;
 
 /** Round times, UTC. */
-export function ticksOf({ minTimeMs, maxTimeMs }: TimeRange): Tick[] {
+export function ticksOf({ minTimeMs, maxTimeMs }: BlockRange): Tick[] {
   const lengthMs = maxTimeMs - minTimeMs;
   const stepMs = STEPS_MS.find((step) => lengthMs / step <= TICKS_MAX);
   if (stepMs !== undefined) {

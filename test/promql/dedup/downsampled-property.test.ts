@@ -1,8 +1,9 @@
 /** Drawn pairs whose raw data has expired, against the counter that they scraped and against each replica alone. */
+
 import assert from "node:assert/strict";
 import test from "node:test";
 import fc from "fast-check";
-import type { TimeSpan } from "../../../src/blocks/deletions/time-spans.ts";
+import type { TimeRange } from "../../../src/base/time-range.ts";
 import type { AnySample } from "../../testkit/encoded-series.ts";
 import { histogram } from "../../testkit/histograms.ts";
 import { DownsampledStore, HOUR, MINUTE, rowsOf } from "../downsampled-fixture.ts";
@@ -29,7 +30,7 @@ interface Pair {
   readonly burstMs: number;
   readonly resetMs: number;
   readonly writer?: "Thanos" | undefined;
-  readonly deleted?: TimeSpan | undefined;
+  readonly deleted?: TimeRange | undefined;
 }
 
 /** By 1 a second, and by one burst. */

@@ -1,11 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { inRows, overlaps, type TimeRange } from "../../../src/ui/blocks/time-lanes.ts";
+import { type BlockRange, inclusive, overlaps } from "../../../src/base/time-range.ts";
+import { inRows } from "../../../src/ui/blocks/time-lanes.ts";
 
 const range = fc
   .tuple(fc.integer({ min: 0, max: 100 }), fc.integer({ min: 1, max: 30 }))
-  .map(([minTimeMs, length]): TimeRange => ({ minTimeMs, maxTimeMs: minTimeMs + length }));
+  .map(([minTimeMs, length]): BlockRange => ({ minTimeMs, maxTimeMs: minTimeMs + length }));
 
 test("nothing lies on top of something else, and no row is wasted", () => {
   fc.assert(
@@ -14,7 +15,9 @@ test("nothing lies on top of something else, and no row is wasted", () => {
       assert.equal(placed.length, ranges.length);
       for (const [index, left] of placed.entries()) {
         for (const right of placed.slice(index + 1)) {
-          assert.ok(left.row !== right.row || !overlaps(left.item, right.item));
+          assert.ok(
+            left.row !== right.row || !overlaps(inclusive(left.item), inclusive(right.item)),
+          );
         }
       }
       // As many as there are at the busiest moment, which is a beginning.

@@ -2,13 +2,13 @@
 
 import { errorMessage, OpError } from "../../../base/errors.ts";
 import { unlessMissing } from "../../../base/own-files.ts";
+import type { TimeRange } from "../../../base/time-range.ts";
 import { secondText } from "../../../base/time-text.ts";
 import type { IndexedBlock } from "../../../blocks/bucket-index.ts";
 import type { ChosenBlock } from "../../../blocks/choose-blocks.ts";
 import { hasDeletionMark } from "../../../blocks/deleted-tenants.ts";
 import { DeletedIntervals } from "../../../blocks/deletions/deleted-intervals.ts";
 import { readDeletions } from "../../../blocks/deletions/deletions-store.ts";
-import type { TimeSpan } from "../../../blocks/deletions/time-spans.ts";
 import { openRemoteBlock } from "../../../blocks/remote-block.ts";
 import type { Matcher } from "../../../model/matchers.ts";
 import type { Bucket } from "../../../objstore/bucket.ts";
@@ -28,7 +28,7 @@ export interface ExportJob {
   readonly bucket: Bucket;
   readonly tenant: string;
   readonly matchers: readonly Matcher[];
-  readonly range: TimeSpan;
+  readonly range: TimeRange;
   readonly onlyExpired: boolean;
   readonly directory: string;
   readonly scratch: Scratch;
@@ -147,6 +147,6 @@ function dayOf(timeMs: number): number {
   return Math.floor(timeMs / 86_400_000);
 }
 
-function spanText({ minTimeMs, maxTimeMs }: TimeSpan): string {
+function spanText({ minTimeMs, maxTimeMs }: TimeRange): string {
   return `${secondText(minTimeMs)} to ${secondText(maxTimeMs)}`;
 }

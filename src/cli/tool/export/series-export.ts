@@ -1,10 +1,12 @@
 /** Hands the series of a stored block to a day splitter, in chunks that Prometheus knows. */
+
 import { ByteWriter } from "../../../base/byte-writer.ts";
 import { OpError } from "../../../base/errors.ts";
+import type { TimeRange } from "../../../base/time-range.ts";
 import type { IndexedBlock } from "../../../blocks/bucket-index.ts";
 import type { ChosenBlock } from "../../../blocks/choose-blocks.ts";
 import type { DeletedIntervals } from "../../../blocks/deletions/deleted-intervals.ts";
-import { spansLeft, type TimeSpan, wholeWindows } from "../../../blocks/deletions/time-spans.ts";
+import { spansLeft, wholeWindows } from "../../../blocks/deletions/time-spans.ts";
 import { ChunkKernel, type Columns } from "../../../kernel/host/chunk-kernel.ts";
 import type { Matcher } from "../../../model/matchers.ts";
 import { readAggregates } from "../../../storage/aggregate-parts.ts";
@@ -33,7 +35,7 @@ interface Batch {
 
 export class SeriesExport {
   /** By resolution, the time for which means stand in for samples. */
-  readonly averaged = new Map<number, TimeSpan>();
+  readonly averaged = new Map<number, TimeRange>();
   /** Chunks that were left out, because only a part is wanted and they cannot be decoded. */
   opaqueChunks = 0;
   firstOpaque: string | undefined;
@@ -66,7 +68,7 @@ export class SeriesExport {
     }
   }
 
-  #addSeries(batch: Batch, series: number, labels: Uint8Array, cuts: readonly TimeSpan[]): void {
+  #addSeries(batch: Batch, series: number, labels: Uint8Array, cuts: readonly TimeRange[]): void {
     const { set, clipped, chosen } = batch;
     const copied = [];
     const end = set.chunkOffsets[series + 1] as number;
@@ -104,7 +106,7 @@ export class SeriesExport {
     this.#splitter.addChunks(labels, copied);
   }
 
-  #means(bytes: Uint8Array, spans: readonly TimeSpan[]): Columns {
+  #means(bytes: Uint8Array, spans: readonly TimeRange[]): Columns {
     const { count, sum } = readAggregates(bytes);
     if (count === undefined || sum === undefined) {
       throw new OpError("corruption", "a downsampled chunk lacks its counts or sums");
@@ -119,7 +121,7 @@ export class SeriesExport {
     };
   }
 
-  #noteAveraged(resolutionMs: number, span: TimeSpan): void {
+  #noteAveraged(resolutionMs: number, span: TimeRange): void {
     const known = this.averaged.get(resolutionMs) ?? span;
     this.averaged.set(resolutionMs, {
       minTimeMs: Math.min(known.minTimeMs, span.minTimeMs),
@@ -128,7 +130,7 @@ export class SeriesExport {
   }
 }
 
-function isWithinDay({ minTimeMs, maxTimeMs }: TimeSpan): boolean {
+function isWithinDay({ minTimeMs, maxTimeMs }: TimeRange): boolean {
   return minTimeMs >= 0 && Math.floor(minTimeMs / DAY_MS) === Math.floor(maxTimeMs / DAY_MS);
 }
 

@@ -1,8 +1,9 @@
 /** Replays a partition (wal-partitions.ts) into series, by the rules that Prometheus follows when it starts. */
+
 import { ByteWriter } from "../../../base/byte-writer.ts";
+import type { TimeRange } from "../../../base/time-range.ts";
 import type { Samples } from "../../../tsdb/block/sample-codec.ts";
 import { SectionReader } from "../../../tsdb/block/section-reader.ts";
-import type { TimeRange } from "../../../tsdb/block/tombstones.ts";
 import { ENTRY, OUT_OF_ORDER } from "./wal-partitions.ts";
 
 interface Series {

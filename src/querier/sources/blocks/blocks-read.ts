@@ -1,8 +1,10 @@
 /** Reads each block from its store-gateways in turn, and reports those that none could read. */
+
 import { errorMessage, OpError } from "../../../base/errors.ts";
+import type { TimeRange } from "../../../base/time-range.ts";
 import type { IndexedBlock } from "../../../blocks/bucket-index.ts";
 import { tombstonesId } from "../../../blocks/bucket-tombstones.ts";
-import type { ChosenBlock, ChosenRange } from "../../../blocks/choose-blocks.ts";
+import type { ChosenBlock } from "../../../blocks/choose-blocks.ts";
 import { isAborted, isClientError } from "../../../rpc/request-faults.ts";
 import type {
   BlocksResponse,
@@ -18,13 +20,13 @@ export interface StoreGateway {
 }
 
 /** One call to one store-gateway. Partly used blocks get a call of their own. */
-export interface GatewayRequest extends ChosenRange, RequestedBlocks {
+export interface GatewayRequest extends TimeRange, RequestedBlocks {
   /** Samples outside the range are read from other blocks. */
   readonly isCut: boolean;
 }
 
 export interface BlocksReadRequest<Result> {
-  readonly range: ChosenRange;
+  readonly range: TimeRange;
   /** The block's owners, preferred first. */
   readonly gatewaysFor: (ulid: string) => readonly StoreGateway[];
   readonly read: (
@@ -33,7 +35,7 @@ export interface BlocksReadRequest<Result> {
   ) => Promise<BlocksResponse<Result>>;
 }
 
-export interface MissingBlock extends ChosenRange {
+export interface MissingBlock extends TimeRange {
   readonly ulid: string;
   readonly reasons: readonly string[];
   /** A store-gateway looked for its files in the bucket and did not find them. */

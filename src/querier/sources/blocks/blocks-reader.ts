@@ -2,11 +2,12 @@
  * Reads a tenant's blocks through store-gateways and checks that every planned block was read. If
  * one is missing, reloads the bucket index and reads its successors before failing or warning.
  */
+
 import { OpError } from "../../../base/errors.ts";
+import { inclusive, overlaps, type TimeRange } from "../../../base/time-range.ts";
 import { perform } from "../../../base/work.ts";
 import { INGESTER, isUpload } from "../../../blocks/block-source.ts";
 import type { BucketIndex, IndexedBlock } from "../../../blocks/bucket-index.ts";
-import type { ChosenRange } from "../../../blocks/choose-blocks.ts";
 import { blocksStateDigest } from "../../../blocks/state-digests.ts";
 import type { BlocksResponse, StoreGatewayClient } from "../../../rpc/store-gateway.ts";
 import type { EncodedSeriesSet } from "../../../storage/encoded-series.ts";
@@ -74,7 +75,7 @@ export interface BlocksReaderDependencies {
 
 export interface BlocksScope {
   readonly tenant: string;
-  readonly range: ChosenRange;
+  readonly range: TimeRange;
   readonly choice: ResolutionChoice;
   /** Only blocks that are not proved to be from our ingesters. */
   readonly isUploads: boolean;
@@ -107,7 +108,7 @@ export class BlocksReader {
   /** Rejects if the bucket index is unavailable. */
   async plan(
     tenant: string,
-    range: ChosenRange,
+    range: TimeRange,
     choice: ResolutionChoice,
     shard?: SeriesShard,
     reportDigest?: ReportDigest,
@@ -124,7 +125,7 @@ export class BlocksReader {
   /** Plans the blocks that ingesters may not have. Undefined if the index is not available soon. */
   async planUploads(
     tenant: string,
-    range: ChosenRange,
+    range: TimeRange,
     reportDigest?: ReportDigest,
   ): Promise<BlocksScope | undefined> {
     const index = await this.#deps.indexes.getSoon(tenant);
@@ -313,9 +314,9 @@ async function readSuccessors(
 }
 
 /** Imports and backfills may overlap other blocks with other values, of which none was rejected. */
-function hasOnlyReplicas(blocks: IteratorObject<IndexedBlock>, span: ChosenRange): boolean {
+function hasOnlyReplicas(blocks: IteratorObject<IndexedBlock>, span: TimeRange): boolean {
   const sources = blocks
-    .filter(({ minTimeMs, maxTimeMs }) => minTimeMs <= span.maxTimeMs && maxTimeMs > span.minTimeMs)
+    .filter((block) => overlaps(inclusive(block), span))
     .map(({ source }) => source)
     .toArray();
   return sources.includes(INGESTER) && !sources.some(isUpload);

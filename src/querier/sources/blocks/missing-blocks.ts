@@ -1,9 +1,9 @@
 /** Errors and warnings about unreadable blocks. */
 
 import { OpError } from "../../../base/errors.ts";
+import type { TimeRange } from "../../../base/time-range.ts";
 import { timeText } from "../../../base/time-text.ts";
 import type { DamagedBlock } from "../../../blocks/bucket-index.ts";
-import type { ChosenRange } from "../../../blocks/choose-blocks.ts";
 import { joinedRanges } from "../../../tsdb/block/tombstones.ts";
 import type { MissingBlock } from "./blocks-read.ts";
 
@@ -55,7 +55,7 @@ export function labelConflictWarnings(conflicts: readonly string[]): string[] {
   return [`series may appear twice: ${first}; correct the labels in meta.json`];
 }
 
-export function describeTimes(ranges: readonly ChosenRange[]): string {
+export function describeTimes(ranges: readonly TimeRange[]): string {
   const texts = joinedRanges(ranges).map(
     ({ minTimeMs, maxTimeMs }) => `from ${boundText(minTimeMs)} to ${boundText(maxTimeMs)}`,
   );

@@ -1,7 +1,9 @@
 /** Chooses the blocks that a query reads from the bucket index. */
+
 import { maxOf } from "../../../base/arrays.ts";
+import { type BlockRange, inclusive, overlaps, type TimeRange } from "../../../base/time-range.ts";
 import type { BucketIndex, DamagedBlock, IndexedBlock } from "../../../blocks/bucket-index.ts";
-import type { ChosenBlock, ChosenRange } from "../../../blocks/choose-blocks.ts";
+import type { ChosenBlock } from "../../../blocks/choose-blocks.ts";
 import { withNeighbourWindows } from "../../../blocks/deletions/time-spans.ts";
 import { labelConflicts } from "../../../blocks/label-conflicts.ts";
 import { placeOf } from "../../../blocks/merged-copies.ts";
@@ -46,27 +48,22 @@ const PLANS = new WeakMap<BucketIndex, IndexPlan>();
  */
 export function planBlocks(
   index: BucketIndex,
-  range: ChosenRange,
+  range: TimeRange,
   { resolutionMaxMs, prefersRaw = false }: ResolutionChoice,
   gone: ReadonlySet<string> = NONE,
 ): BlocksPlan {
   const known = gone.size === 0 ? index : withExpiredOriginals(index, gone);
   const whole = planOf(known);
   const plan = gone.size === 0 ? whole : new IndexPlan(known, gone);
-  const overlaps = ({ minTimeMs, maxTimeMs }: ChosenRange): boolean =>
-    minTimeMs <= range.maxTimeMs && maxTimeMs > range.minTimeMs;
+  const isInRange = (block: BlockRange): boolean => overlaps(inclusive(block), range);
   // A copy's chunks hold whole days, and a merged index has the series of many.
   const isShort = range.maxTimeMs - range.minTimeMs < DAY_MS - 1;
   const exact = within(isShort || prefersRaw ? plan.rawFirst : plan.copiesFirst, range);
   const coarse = plan.coarse(resolutionMaxMs);
   const blocks = coarse === undefined ? exact : within(coarse, range);
   const isRead = (member: IndexedBlock, ulid: string): boolean =>
-    blocks.some(
-      (one) =>
-        one.block.ulid === ulid &&
-        within([one], { ...member, maxTimeMs: member.maxTimeMs - 1 }).length > 0,
-    );
-  const keepingDeleted = plan.keepingDeleted.filter(overlaps).flatMap((member) => {
+    blocks.some((one) => one.block.ulid === ulid && within([one], inclusive(member)).length > 0);
+  const keepingDeleted = plan.keepingDeleted.filter(isInRange).flatMap((member) => {
     const { ulid } = placeOf(member.ulid);
     return ulid === member.ulid || isRead(member, ulid) ? ulid : [];
   });
@@ -76,18 +73,18 @@ export function planBlocks(
     blocks,
     lacksRawUntilMs: aggregatesUntilMs({ blocks: exact }),
     lost: needed.flatMap(({ ulid, isLossless }) => (isLossless && gone.has(ulid) ? ulid : [])),
-    shipped: plan.shipped.filter(overlaps),
+    shipped: plan.shipped.filter(isInRange),
     leaving,
     keepingDeleted: new Set(keepingDeleted),
-    labelConflicts: labelConflicts(plan.current.filter((one) => one.otherLabels && overlaps(one))),
+    labelConflicts: labelConflicts(plan.current.filter((one) => one.otherLabels && isInRange(one))),
     damaged: (index.damagedBlocks ?? []).filter(
-      (block) => !leaving.has(block.ulid) && (block.range === undefined || overlaps(block.range)),
+      (block) => !leaving.has(block.ulid) && (block.range === undefined || isInRange(block.range)),
     ),
   };
 }
 
 /** For an export: raw blocks wherever they exist, then lossless copies, then the finest others, without those that are being deleted. */
-export function finestBlocks(index: BucketIndex, range: ChosenRange): BlocksPlan["blocks"] {
+export function finestBlocks(index: BucketIndex, range: TimeRange): BlocksPlan["blocks"] {
   return within(new IndexPlan(index, leavingBlocks(index)).rawFirst, range);
 }
 
@@ -111,9 +108,9 @@ function planOf(index: BucketIndex): IndexPlan {
   return plan;
 }
 
-function within(chosen: BlocksPlan["blocks"], range: ChosenRange): BlocksPlan["blocks"] {
+function within(chosen: BlocksPlan["blocks"], range: TimeRange): BlocksPlan["blocks"] {
   return chosen
-    .filter((one) => one.minTimeMs <= range.maxTimeMs && one.maxTimeMs >= range.minTimeMs)
+    .filter((one) => overlaps(one, range))
     .map(({ block, ...part }) => {
       const minTimeMs = Math.max(part.minTimeMs, range.minTimeMs);
       const maxTimeMs = Math.min(part.maxTimeMs, range.maxTimeMs);
@@ -181,10 +178,10 @@ export function aggregatesUntilMs({ blocks }: Pick<BlocksPlan, "blocks">): numbe
  */
 export function withWindowMargins(
   { blocks }: BlocksPlan,
-  range: ChosenRange,
+  range: TimeRange,
   resolutionMaxMs: number,
-): ChosenRange {
-  const around = (timeMs: number): ChosenRange => {
+): TimeRange {
+  const around = (timeMs: number): TimeRange => {
     const moment = { minTimeMs: timeMs, maxTimeMs: timeMs };
     const resolutionsMs = blocks
       .filter(({ minTimeMs, maxTimeMs }) => minTimeMs <= timeMs && timeMs <= maxTimeMs)

@@ -1,19 +1,19 @@
 import { LRUCache } from "lru-cache";
 import type { Clock } from "../../../base/clock.ts";
+import { overlaps, type TimeRange } from "../../../base/time-range.ts";
 import { SeriesSelector } from "../../../blocks/deletions/deleted-intervals.ts";
 import { readDeletionHistory } from "../../../blocks/deletions/deletions-store.ts";
 import type { KnownDeletions } from "../../../blocks/deletions/known-deletions.ts";
-import type { TimeSpan } from "../../../blocks/deletions/time-spans.ts";
 import { type Labels } from "../../../model/labels.ts";
 import type { Bucket } from "../../../objstore/bucket.ts";
 
 /** The times that were deleted of a series. */
-export type DeletedSpans = (series: Labels) => readonly TimeSpan[];
+export type DeletedSpans = (series: Labels) => readonly TimeRange[];
 
 interface History {
   readonly version: string;
   readonly readAtMs: number;
-  readonly cuts: readonly (TimeSpan & { readonly selector: SeriesSelector })[];
+  readonly cuts: readonly (TimeRange & { readonly selector: SeriesSelector })[];
 }
 
 const TENANTS_MAX = 1000;
@@ -36,16 +36,10 @@ export class DeletedExemplars {
   }
 
   /** Rejects if the tenant has deletions that cannot be read, and warns if it may have some. */
-  async of(
-    tenant: string,
-    { minTimeMs, maxTimeMs }: TimeSpan,
-    warn: (text: string) => void,
-  ): Promise<DeletedSpans> {
+  async of(tenant: string, range: TimeRange, warn: (text: string) => void): Promise<DeletedSpans> {
     const { version, warning } = await this.#deps.deletions.of(tenant);
     if (warning !== undefined) warn(warning);
-    const cuts = (await this.#cutsOf(tenant, version)).filter(
-      (cut) => cut.minTimeMs <= maxTimeMs && cut.maxTimeMs >= minTimeMs,
-    );
+    const cuts = (await this.#cutsOf(tenant, version)).filter((cut) => overlaps(cut, range));
     return (series) => cuts.filter(({ selector }) => selector.selectsLabels(series));
   }
 

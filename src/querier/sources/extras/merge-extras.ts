@@ -2,8 +2,8 @@
 
 import { sortInSteps } from "../../../base/sort-in-steps.ts";
 import { compareText } from "../../../base/text-order.ts";
+import type { TimeRange } from "../../../base/time-range.ts";
 import type { Work } from "../../../base/work.ts";
-import type { TimeSpan } from "../../../blocks/deletions/time-spans.ts";
 import {
   compareExemplars,
   type Exemplar,
@@ -40,7 +40,7 @@ export class ExemplarMerge {
 
   /** The batches of one tenant. */
   *add(batches: readonly Uint8Array[], view: TenantView): Work<void> {
-    const seen = new Map<PackedLabels, { into: MergedSeries; cuts: readonly TimeSpan[] }>();
+    const seen = new Map<PackedLabels, { into: MergedSeries; cuts: readonly TimeRange[] }>();
     for (const batch of distinct(batches)) {
       for (const exemplar of new BatchReader(batch).exemplars()) {
         yield;
