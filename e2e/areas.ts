@@ -26,7 +26,11 @@ export const SHARED = [
   "test/testkit/",
   "src/app/",
   "src/base/",
+  "src/bucket/",
+  "src/cluster/rpc.ts",
+  "src/cluster/ring-shares.ts",
   "src/model/",
+  "src/process/",
   "src/sys/",
 ];
 
@@ -88,7 +92,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
     tests: "cloud-buckets cloud-life s3 s3-encryption s3-faults s3-kill s3-operations s3-roles",
   },
   pages: {
-    paths: ["src/ui/", "src/http/", "test/ui/", "test/ui-browser/"],
+    paths: ["src/ui/", "src/status/", "src/http/", "test/ui/", "test/ui-browser/"],
     tests: `explore explore-stale operator-pages ui-browser/cardinality ui-browser/layout ui-browser/pages
       ui-browser/foreign-host ui-browser/queries ui-browser/rules`,
   },

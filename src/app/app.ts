@@ -7,20 +7,15 @@ import type { Registry } from "prom-client";
 import { minOf } from "../base/arrays.ts";
 import type { Config } from "../config/config.ts";
 import { keptSinceMs } from "../model/retention.ts";
+import type { Overview } from "../process/context.ts";
+import type { Machine } from "../process/machine.ts";
 import { absentDisksWarning } from "../replication/absent-disks.ts";
 import { missingBlocksText } from "../replication/coverage.ts";
 import { BUILD } from "../sys/build.ts";
 import type { Readiness, ServiceView, TenantView } from "../ui/views.ts";
 import { withCacheSizes } from "./cache-sizes.ts";
-import type { Machine } from "./machine.ts";
 import { logMetrics, newRegistry } from "./metrics.ts";
-import {
-  type BuiltModule,
-  buildModules,
-  inOrderOfNeed,
-  type Module,
-  type Overview,
-} from "./module.ts";
+import { type BuiltModule, buildModules, inOrderOfNeed, type Module } from "./module.ts";
 import { TARGETS } from "./modules.ts";
 import type { Parts } from "./parts.ts";
 import { requestResources } from "./request-resources.ts";

@@ -14,7 +14,7 @@ import {
   type RemoteCacheOptions,
 } from "../cache/remote-cache.ts";
 import type { Config } from "../config/config.ts";
-import type { Context } from "./module.ts";
+import type { Context } from "../process/context.ts";
 
 type CacheConfig = Config["storeGateway"]["indexCache"];
 

@@ -4,11 +4,11 @@
  */
 import * as z from "zod";
 import { within } from "../base/deadline.ts";
+import { openBlocksBucket, sharesBucket } from "../bucket/open-bucket.ts";
 import type { Cluster } from "../cluster/cluster.ts";
 import type { Bucket } from "../objstore/bucket.ts";
+import type { Context } from "../process/context.ts";
 import type { Manifest } from "../tsdb/manifest.ts";
-import type { Context } from "./module.ts";
-import { openBlocksBucket, sharesBucket } from "./open-bucket.ts";
 import type { Parts } from "./parts.ts";
 
 const KEY = "__mimir_cluster/muninn-cluster-label";

@@ -1,21 +1,22 @@
 /** The distributor, and what only a process with one has. */
 import { instanceId } from "../cluster/ring-names.ts";
+import { healthyMembers, sharedUse } from "../cluster/ring-shares.ts";
 import { Distributor } from "../distributor/distributor.ts";
 import { HaTracker } from "../distributor/ha-tracker/ha-tracker.ts";
 import { HA_TRACKER_DEFAULTS } from "../distributor/ha-tracker/options.ts";
 import { registerOtlpRoutes } from "../distributor/otlp/routes.ts";
 import { registerDistributorRoutes } from "../distributor/routes.ts";
+import type { Context } from "../process/context.ts";
 import { RingWriters } from "../replication/ring-writers.ts";
 import type { WritersSource } from "../rpc/writers.ts";
 import { localWriters } from "../write/local-writers.ts";
 import { membership } from "./membership.ts";
 import { withoutHaWhileMixed } from "./mixed-ha-limits.ts";
-import { type Context, type Module, moduleOf } from "./module.ts";
+import { type Module, moduleOf } from "./module.ts";
 import { distributorOptions } from "./options.ts";
 import { wireOtlp } from "./otlp.ts";
 import type { Parts } from "./parts.ts";
 import { withPendingDeletions } from "./pending-deletions.ts";
-import { healthyMembers, sharedUse } from "./ring-shares.ts";
 
 const module = moduleOf<Parts>();
 

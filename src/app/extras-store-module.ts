@@ -1,12 +1,12 @@
 /** The exemplars and metadata of this process's ingester. */
 import { randomId } from "../base/random.ts";
+import { localShare } from "../cluster/ring-shares.ts";
 import { IngesterExtras } from "../ingester/extras/ingester-extras.ts";
 import { INGESTER_EXEMPLAR_CALLS } from "../rpc/calls/exemplars-metadata.ts";
 import { routesOf } from "../rpc/http/call.ts";
 import { moduleOf } from "./module.ts";
 import { ingesterOptions } from "./options.ts";
 import type { Parts } from "./parts.ts";
-import { localShare } from "./ring-shares.ts";
 
 const module = moduleOf<Parts>();
 

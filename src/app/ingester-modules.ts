@@ -1,7 +1,10 @@
 /** The ingester, and what only a process with one has. */
 
 import { readDeletions } from "../blocks/deletions/deletions-store.ts";
+import { sharesBucket } from "../bucket/open-bucket.ts";
+import { mustShareBucket } from "../bucket/shared-bucket.ts";
 import { instanceId, volumeFiles } from "../cluster/ring-names.ts";
+import { localMetricLimit, localSeriesMax, tenantViews } from "../cluster/ring-shares.ts";
 import { instanceAddress } from "../cluster/rings.ts";
 import { Ingester } from "../ingester/ingester.ts";
 import { registerLifecycleRoutes } from "../ingester/lifecycle-routes.ts";
@@ -17,13 +20,10 @@ import { walMetrics } from "../tsdb/wal/metrics.ts";
 import { extrasStoreModule } from "./extras-store-module.ts";
 import { markNewWal } from "./listen-address.ts";
 import { type Module, moduleOf } from "./module.ts";
-import { sharesBucket } from "./open-bucket.ts";
 import { ingesterOptions, lifecyclerOptions } from "./options.ts";
 import type { Parts } from "./parts.ts";
 import { repairModule } from "./repair-module.ts";
 import { replayText } from "./replay-text.ts";
-import { localMetricLimit, localSeriesMax, tenantViews } from "./ring-shares.ts";
-import { mustShareBucket } from "./shared-bucket.ts";
 import { bucketRecords, isFlushed, statePublisher } from "./state-publisher.ts";
 
 const module = moduleOf<Parts>();

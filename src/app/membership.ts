@@ -1,8 +1,8 @@
 import type { RingName } from "../cluster/ring-names.ts";
 import { instanceAddress } from "../cluster/rings.ts";
+import type { Rpc } from "../cluster/rpc.ts";
+import type { Context } from "../process/context.ts";
 import type { RingMember } from "../replication/ring-member.ts";
-import type { Context } from "./module.ts";
-import type { Rpc } from "./rpc.ts";
 
 /** As a module: in the ring from its start to its stop, and forgotten there afterwards. */
 export function membership(

@@ -3,12 +3,10 @@
  * started in that order, and stopped in reverse. What a module's builder gets is exactly what it says it needs:
  * the compiler checks it.
  */
-import type { Registry } from "prom-client";
+
 import { assert } from "../base/assert.ts";
 import { Service, type ServiceSteps } from "../base/service.ts";
-import type { Config } from "../config/config.ts";
-import type { Readiness, ServiceView, TenantView } from "../ui/views.ts";
-import type { Machine } from "./machine.ts";
+import type { Context } from "../process/context.ts";
 
 export interface Built<Part> extends ServiceSteps {
   readonly part: Part;
@@ -16,25 +14,6 @@ export interface Built<Part> extends ServiceSteps {
   discard?(): Promise<void>;
   /** While it is starting: how far, for /ready and for the requests that wait ("replaying WAL: segment 3 of 7"). */
   progress?(): string | undefined;
-}
-
-export interface Context {
-  readonly config: Config;
-  /** YAML paths of the options that the operator has set. */
-  readonly explicit: ReadonlySet<string>;
-  readonly machine: Machine;
-  readonly registry: Registry;
-  readonly overview: Overview;
-}
-
-/** The program as a whole, for pages and gates; asked while it runs, not while it is built. */
-export interface Overview {
-  services(): readonly ServiceView[];
-  readiness(): Readiness;
-  notices(): readonly string[];
-  tenants(): Promise<readonly TenantView[]> | readonly TenantView[];
-  /** "ingester is starting: replaying WAL: …". */
-  whyStarting(): string;
 }
 
 export interface Module<Parts extends object> {

@@ -3,6 +3,7 @@
 import { BUCKET_INDEXES_DEFAULTS, type BucketIndexesOptions } from "../blocks/bucket-indexes.ts";
 import type { Config } from "../config/config.ts";
 import { inside } from "../config/defaults.ts";
+import { tlsMinVersion } from "../config/tls-version.ts";
 import { DISTRIBUTOR_DEFAULTS, type DistributorOptions } from "../distributor/options.ts";
 import { HTTP_DEFAULTS, type HttpOptions } from "../http/options.ts";
 import type { LifecyclerOptions } from "../ingester/lifecycler.ts";
@@ -38,10 +39,6 @@ function httpTlsOptions(server: Config["server"]): HttpOptions["tls"] {
   const clientAuth = type === "RequireClientCert" ? "RequireAnyClientCert" : type || "NoClientCert";
   const minVersion = tlsMinVersion(server);
   return files.certFile === "" ? undefined : { ...files, clientAuth, minVersion };
-}
-
-export function tlsMinVersion(server: Config["server"]): "TLSv1.2" | "TLSv1.3" {
-  return server.tlsMinVersion === "VersionTLS13" ? "TLSv1.3" : "TLSv1.2";
 }
 
 export function distributorOptions(

@@ -11,11 +11,11 @@ import {
 } from "../distributor/otlp/deltas/converter.ts";
 import { forwardToOwner } from "../distributor/otlp/deltas/owner.ts";
 import { OtlpHandler } from "../distributor/otlp/handler.ts";
+import type { Context } from "../process/context.ts";
 import { newestSamples } from "../replication/newest-samples.ts";
 import { otlpCalls } from "../rpc/calls/otlp.ts";
 import { routesOf } from "../rpc/http/call.ts";
 import { poolOf } from "../rpc/http/rpc-pool.ts";
-import type { Context } from "./module.ts";
 import type { Parts } from "./parts.ts";
 
 /** Of the process's memory, unless the size is set. */

@@ -5,8 +5,10 @@ import type { CardinalityAnalysis } from "../api/cardinality-analysis.ts";
 import type { BucketIndexes } from "../blocks/bucket-indexes.ts";
 import type { DeletedTenants } from "../blocks/deleted-tenants.ts";
 import type { KnownDeletions } from "../blocks/deletions/known-deletions.ts";
+import type { ObjectStorage } from "../bucket/object-storage.ts";
 import type { Cluster } from "../cluster/cluster.ts";
 import type { Rings } from "../cluster/rings.ts";
+import type { Rpc } from "../cluster/rpc.ts";
 import type { CompactorDependencies } from "../compactor/compactor.ts";
 import type { CompactorComponent } from "../compactor/component.ts";
 import type { Overrides } from "../config/overrides.ts";
@@ -42,8 +44,6 @@ import type { Manifest } from "../tsdb/manifest.ts";
 import type { UsageRecorder } from "../usage/recorder.ts";
 import type { ObservedAppender } from "../write/observed-appender.ts";
 import type { Caches } from "./caches.ts";
-import type { ObjectStorage } from "./object-storage.ts";
-import type { Rpc } from "./rpc.ts";
 import type { TrafficGate } from "./traffic-gate.ts";
 
 export interface Parts {

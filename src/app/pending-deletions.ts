@@ -2,11 +2,11 @@
 import { KNOWN_DELETIONS_DEFAULTS } from "../blocks/deletions/known-deletions.ts";
 import type { SeriesDeletion } from "../blocks/deletions/series-deletions.ts";
 import { PendingDeletionsAppender } from "../distributor/pending-deletions.ts";
+import type { Context } from "../process/context.ts";
 import { servesReads } from "../ring/ring-view.ts";
 import { DELETION_LIST_CALLS } from "../rpc/calls/deletions.ts";
 import { poolOf } from "../rpc/http/rpc-pool.ts";
 import type { Appender } from "../write/appender.ts";
-import type { Context } from "./module.ts";
 import type { Parts } from "./parts.ts";
 
 const ASKED_MAX = 2;

@@ -10,9 +10,11 @@ import { BlockOwners } from "../blocks/block-owners.ts";
 import { registerDeletionRoutes } from "../blocks/deletions/routes.ts";
 import { WithoutDeleted } from "../blocks/deletions/without-deleted.ts";
 import { instanceId } from "../cluster/ring-names.ts";
+import { statisticsRing } from "../cluster/ring-shares.ts";
 import type { Config } from "../config/config.ts";
 import { tenantsHook } from "../http/tenancy.ts";
 import { keptSinceMs } from "../model/retention.ts";
+import type { Machine } from "../process/machine.ts";
 import { QuerierComponent } from "../querier/component.ts";
 import { ingesterReadMetrics } from "../querier/metrics.ts";
 import {
@@ -41,12 +43,10 @@ import { extraAheadMs } from "../replication/write-quorums.ts";
 import { QuerierServer } from "../rpc/querier/server.ts";
 import { registerBackfillHint, registerConfigRoutes } from "../ruler/api/config-routes.ts";
 import { extrasReaderModule } from "./extras-reader-module.ts";
-import type { Machine } from "./machine.ts";
 import { membership } from "./membership.ts";
 import { type Module, moduleOf } from "./module.ts";
 import { httpOptions, ingesterReadOptions, querierOptions } from "./options.ts";
 import type { Parts } from "./parts.ts";
-import { statisticsRing } from "./ring-shares.ts";
 import { forwardedConfig, rulerPeersModule, rulersModule } from "./ruler-client-modules.ts";
 import { changesHook } from "./storage-modules.ts";
 

@@ -1,3 +1,4 @@
+import type { Context } from "../process/context.ts";
 import { repairMetrics } from "../replication/repair/metrics.ts";
 import { REPAIR_BLOCK_BYTES, type RepairOptions } from "../replication/repair/options.ts";
 import { RepairSource } from "../replication/repair/repair-source.ts";
@@ -5,7 +6,7 @@ import { ReplicaRepair } from "../replication/repair/replica-repair.ts";
 import { REPAIR_CALLS } from "../rpc/calls/repair.ts";
 import { routesOf } from "../rpc/http/call.ts";
 import { connect } from "../rpc/http/rpc-client.ts";
-import { type Context, moduleOf } from "./module.ts";
+import { moduleOf } from "./module.ts";
 import type { Parts } from "./parts.ts";
 
 /** For the news that an ingester is ACTIVE to reach every distributor. */

@@ -3,7 +3,7 @@ import type { Registry } from "prom-client";
 import { MemoryBudget } from "../base/memory-budget.ts";
 import { Turns } from "../base/turns.ts";
 import type { Config } from "../config/config.ts";
-import type { Machine } from "./machine.ts";
+import type { Machine } from "../process/machine.ts";
 import { budgetMetrics } from "./metrics.ts";
 import { processMemory } from "./process-memory.ts";
 

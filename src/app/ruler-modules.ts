@@ -8,6 +8,8 @@ import { registerApiRoutes } from "../api/routes.ts";
 import { rulesRoutes } from "../api/rules-routes.ts";
 import { MountRecord } from "../base/mount-record.ts";
 import { perform } from "../base/work.ts";
+import { openBucket, ruleBucketOptions } from "../bucket/open-bucket.ts";
+import { RuleStorageCheck } from "../bucket/rule-storage-check.ts";
 import { instanceAddress } from "../cluster/rings.ts";
 import { refusedTenants } from "../replication/writable.ts";
 import { RULE_CONFIG_CALLS, RULER_CALLS } from "../rpc/calls/ruler.ts";
@@ -33,15 +35,12 @@ import { forRuleResults } from "../write/appender.ts";
 import { SeriesAppender } from "../write/series.ts";
 import { backfillModule } from "./backfill-module.ts";
 import { type Module, moduleOf } from "./module.ts";
-import { openBucket } from "./open-bucket.ts";
 import { querierOptions } from "./options.ts";
 import type { Parts } from "./parts.ts";
-import { RuleStorageCheck } from "./rule-storage-check.ts";
 import {
   areRulesShared,
   isRuleFederationOn,
   notifierOptions,
-  ruleBucketOptions,
   rulerOptions,
 } from "./ruler-options.ts";
 import { senderProgressCalls } from "./sender-progress.ts";

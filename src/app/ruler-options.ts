@@ -9,22 +9,12 @@ import type { NotifierOptions } from "../ruler/notify/types.ts";
 import type { RulerOptions } from "../ruler/ruler.ts";
 import { sourceLink } from "../ruler/source-link.ts";
 import { httpListenAddress } from "./listen-address.ts";
-import type { Storage } from "./open-bucket.ts";
 
 const LOCAL_POLL_MS_MAX = 5_000;
 const DRAIN_TIMEOUT_MS = 5_000;
 
 export function isRuleFederationOn({ ruler, tenantFederation }: Config): boolean {
   return ruler.federationEnabled && tenantFederation.enabled;
-}
-
-/** Rule storage that names no bucket or directory is the bucket of the blocks, which all members share. */
-export function ruleBucketOptions({ rulerStorage, storage }: Config): Storage {
-  const { backend, s3, azure, gcs, filesystem, storagePrefix } = rulerStorage;
-  if (backend !== "local" && bucketNameOf(rulerStorage) !== "") {
-    return { backend, s3, azure, gcs, filesystem, storagePrefix, section: "ruler_storage" };
-  }
-  return { ...storage, storagePrefix: storagePrefix || storage.storagePrefix };
 }
 
 /** False for the default directory under `data_dir`, which other rulers probably do not see. */

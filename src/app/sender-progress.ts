@@ -1,11 +1,11 @@
 /** How a ruler asks a tenant's ingesters how far its senders have come. */
 import type { Clock } from "../base/clock.ts";
+import { tenantViews } from "../cluster/ring-shares.ts";
 import { servesReads } from "../ring/ring-view.ts";
 import { SENDERS_CALLS } from "../rpc/calls/status.ts";
 import { poolOf } from "../rpc/http/rpc-pool.ts";
 import type { SendersDependencies } from "../ruler/senders.ts";
 import type { Parts } from "./parts.ts";
-import { tenantViews } from "./ring-shares.ts";
 
 type Needed = Pick<Parts, "limits" | "cluster" | "rings" | "rpc"> &
   Partial<Pick<Parts, "ingester">>;

@@ -8,6 +8,7 @@ import { ulidTimeMs } from "../base/ulid.ts";
 import type { DeletedTenants } from "../blocks/deleted-tenants.ts";
 import { listBlockIds, listTenants } from "../blocks/tenants.ts";
 import { blocksNotIn } from "../blocks/upload-proof.ts";
+import { sharesBucket } from "../bucket/open-bucket.ts";
 import type { Rings } from "../cluster/rings.ts";
 import { inside } from "../config/defaults.ts";
 import type { Ingester } from "../ingester/ingester.ts";
@@ -16,6 +17,7 @@ import { keptSinceMs } from "../model/retention.ts";
 import type { Bucket } from "../objstore/bucket.ts";
 import { FileBucket } from "../objstore/file-bucket.ts";
 import { prefixed } from "../objstore/prefixed.ts";
+import type { Context } from "../process/context.ts";
 import type { BucketGate } from "../replication/bucket-gate.ts";
 import { Coverage, coverageSection } from "../replication/coverage.ts";
 import { deletionState } from "../replication/deletion-state.ts";
@@ -28,8 +30,6 @@ import { tenantFilter } from "../replication/tenant-filter.ts";
 import { readWalEnd } from "../replication/wal-end.ts";
 import { AHEAD_MS, extraAheadMs } from "../replication/write-quorums.ts";
 import type { Manifest } from "../tsdb/manifest.ts";
-import type { Context } from "./module.ts";
-import { sharesBucket } from "./open-bucket.ts";
 
 /** The size of a tenant filter, such that both filters of an entry fit into one gossip packet. */
 const FILTER_BYTES_MAX = 64;

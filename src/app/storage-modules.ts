@@ -5,6 +5,8 @@ import { newUlid } from "../base/ulid.ts";
 import { BucketIndexes } from "../blocks/bucket-indexes.ts";
 import { DeletedTenants } from "../blocks/deleted-tenants.ts";
 import { KNOWN_DELETIONS_DEFAULTS, KnownDeletions } from "../blocks/deletions/known-deletions.ts";
+import { ObjectStorage } from "../bucket/object-storage.ts";
+import { mustShareBucket } from "../bucket/shared-bucket.ts";
 import { importBucketFiles, wouldRemoveData } from "../ingester/bucket-memory.ts";
 import { appliedDeletions } from "../ingester/local-deletions.ts";
 import { bucketMetrics } from "../objstore/metrics.ts";
@@ -17,10 +19,8 @@ import { Manifest } from "../tsdb/manifest.ts";
 import { Caches } from "./caches.ts";
 import { keepLabel } from "./cluster-label.ts";
 import { type Module, moduleOf } from "./module.ts";
-import { ObjectStorage } from "./object-storage.ts";
 import { bucketIndexesOptions } from "./options.ts";
 import type { Parts } from "./parts.ts";
-import { mustShareBucket } from "./shared-bucket.ts";
 
 const module = moduleOf<Parts>();
 

@@ -1,9 +1,9 @@
 /** A wrong clock on the status page, from each kind of evidence. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { memberClocks } from "../../src/app/health/member-clocks.ts";
 import { OpError } from "../../src/base/errors.ts";
 import { defaultConfig } from "../../src/config/defaults.ts";
+import { memberClocks } from "../../src/status/member-clocks.ts";
 import { clockCheck } from "../../src/ui/clock-check.ts";
 import { MemoryBucket } from "../testkit/memory-bucket.ts";
 import { TestClock } from "../testkit/test-clock.ts";

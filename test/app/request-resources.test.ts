@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import test from "node:test";
 import { Registry } from "prom-client";
-import type { Machine } from "../../src/app/machine.ts";
 import { requestResources } from "../../src/app/request-resources.ts";
 import type { Turns } from "../../src/base/turns.ts";
 import type { Share } from "../../src/base/work.ts";
 import { defaultConfig } from "../../src/config/defaults.ts";
+import type { Machine } from "../../src/process/machine.ts";
 import { settle, TestClock } from "../testkit/test-clock.ts";
 
 const MIB = 2 ** 20;

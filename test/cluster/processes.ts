@@ -1,9 +1,9 @@
 import { Registry } from "prom-client";
-import type { Context } from "../../src/app/module.ts";
 import { SeededRandom } from "../../src/base/random.ts";
 import { Cluster } from "../../src/cluster/cluster.ts";
 import type { Config } from "../../src/config/config.ts";
 import { defaultConfig } from "../../src/config/defaults.ts";
+import type { Context } from "../../src/process/context.ts";
 import { RING_VALUE } from "../../src/ring/ring-value.ts";
 import { UndiciClient } from "../../src/sys/http-client.ts";
 import { during } from "../app/app-fixture.ts";

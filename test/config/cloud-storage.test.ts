@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ruleBucketOptions } from "../../src/app/ruler-options.ts";
+import { ruleBucketOptions } from "../../src/bucket/open-bucket.ts";
 import { clusterLabel } from "../../src/cluster/own-gossip.ts";
 import { type Loaded, type LoadResult, loadConfig } from "../../src/config/load.ts";
 import { printConfig } from "../../src/config/print.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ruleFolderIn, s3Options } from "../../src/app/open-bucket.ts";
-import { notifierOptions, ruleBucketOptions } from "../../src/app/ruler-options.ts";
+import { notifierOptions } from "../../src/app/ruler-options.ts";
+import { ruleBucketOptions, ruleFolderIn, s3Options } from "../../src/bucket/open-bucket.ts";
 import { isClusterMember } from "../../src/config/cluster-checks.ts";
 import { type Loaded, loadConfig } from "../../src/config/load.ts";
 import { printConfig } from "../../src/config/print.ts";

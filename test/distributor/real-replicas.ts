@@ -1,7 +1,7 @@
 /** A distributor before a ring of real ingesters, on virtual time. */
 import { Registry } from "prom-client";
-import { localSeriesMax } from "../../src/app/ring-shares.ts";
 import { must } from "../../src/base/assert.ts";
+import { localSeriesMax } from "../../src/cluster/ring-shares.ts";
 import { defaultConfig } from "../../src/config/defaults.ts";
 import { Distributor } from "../../src/distributor/distributor.ts";
 import { HaTracker } from "../../src/distributor/ha-tracker/ha-tracker.ts";

@@ -22,7 +22,7 @@ const GROUPS = {
   ruler: ["ruler"],
   // These spawn processes and force collections, which is slow with the heap that other tests leave.
   sys: ["model", "sys"],
-  wiring: ["app", "cli", "config"],
+  wiring: ["app", "bucket", "cli", "config", "status"],
 };
 
 export function runGroup(group: keyof typeof GROUPS | "rest"): void {

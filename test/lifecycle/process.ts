@@ -2,7 +2,6 @@
 import assert from "node:assert/strict";
 import type { FastifyInstance, InjectOptions } from "fastify";
 import { Registry } from "prom-client";
-import type { Machine } from "../../src/app/machine.ts";
 import {
   type BuiltModule,
   buildModules,
@@ -18,6 +17,7 @@ import { SeededRandom } from "../../src/base/random.ts";
 import type { Config } from "../../src/config/config.ts";
 import { defaultConfig } from "../../src/config/defaults.ts";
 import { HttpServer } from "../../src/http/server.ts";
+import type { Machine } from "../../src/process/machine.ts";
 import { xxhashLoaded } from "../../src/promql/engine/xxhash64.ts";
 import { workshopOn } from "../compactor/fixture.ts";
 import { cutHere } from "../testkit/cut-here.ts";

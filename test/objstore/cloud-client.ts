@@ -1,7 +1,7 @@
 /** Our client of Azure or GCS, for the tests that have an emulator (e2e/cloud-buckets.e2e.ts). */
 import assert from "node:assert/strict";
-import { openBucket } from "../../src/app/open-bucket.ts";
 import { SeededRandom } from "../../src/base/random.ts";
+import { openBucket } from "../../src/bucket/open-bucket.ts";
 import { loadConfig } from "../../src/config/load.ts";
 import type { Bucket } from "../../src/objstore/bucket.ts";
 import { openCloudBucket } from "../../src/objstore/cloud/open.ts";

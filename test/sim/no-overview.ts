@@ -1,5 +1,5 @@
 /** A simulated process has no pages and no gate that would ask. */
-import type { Overview } from "../../src/app/module.ts";
+import type { Overview } from "../../src/process/context.ts";
 
 export const NO_OVERVIEW: Overview = {
   services: () => [],

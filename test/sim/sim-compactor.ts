@@ -1,5 +1,5 @@
 /** A compactor in a simulated process, wired as in src/app/compactor-modules.ts, with delays of seconds. */
-import type { Context } from "../../src/app/module.ts";
+
 import { KnownDeletions } from "../../src/blocks/deletions/known-deletions.ts";
 import { WithoutDeleted } from "../../src/blocks/deletions/without-deleted.ts";
 import type { Rings } from "../../src/cluster/rings.ts";
@@ -8,6 +8,7 @@ import { JobRunner } from "../../src/compactor/jobs/job-runner.ts";
 import { compactorMetrics } from "../../src/compactor/metrics.ts";
 import { OWNS_ALL } from "../../src/compactor/ownership.ts";
 import type { Bucket } from "../../src/objstore/bucket.ts";
+import type { Context } from "../../src/process/context.ts";
 import {
   awaitedIngesters,
   type ConfirmationDependencies,

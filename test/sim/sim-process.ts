@@ -5,8 +5,6 @@
 
 import assert from "node:assert/strict";
 import { Registry } from "prom-client";
-import type { Context } from "../../src/app/module.ts";
-import { sharesBucket } from "../../src/app/open-bucket.ts";
 import {
   bucketIndexesOptions,
   ingesterOptions,
@@ -19,6 +17,7 @@ import type { Logger } from "../../src/base/logger.ts";
 import { SeededRandom } from "../../src/base/random.ts";
 import { BlockOwners } from "../../src/blocks/block-owners.ts";
 import { BucketIndexes } from "../../src/blocks/bucket-indexes.ts";
+import { sharesBucket } from "../../src/bucket/open-bucket.ts";
 import { Cluster } from "../../src/cluster/cluster.ts";
 import { volumeFiles } from "../../src/cluster/ring-names.ts";
 import { Rings } from "../../src/cluster/rings.ts";
@@ -36,6 +35,7 @@ import { ingesterMetrics, shippingMetrics } from "../../src/ingester/metrics.ts"
 import type { LimitsSource } from "../../src/model/limits.ts";
 import type { Bucket } from "../../src/objstore/bucket.ts";
 import { guarded } from "../../src/objstore/guarded.ts";
+import type { Context } from "../../src/process/context.ts";
 import { ingesterReadMetrics } from "../../src/querier/metrics.ts";
 import { allSamples, gatewaysOfRing } from "../../src/querier/sources/all-samples.ts";
 import { IngesterQueryable } from "../../src/querier/sources/ingesters/ingester-queryable.ts";

@@ -1,8 +1,9 @@
 /** Replica repair in a simulated ingester, wired as in src/app/repair-module.ts. */
-import type { Context } from "../../src/app/module.ts";
+
 import { repairOptions } from "../../src/app/repair-module.ts";
 import { DeletedTenants } from "../../src/blocks/deleted-tenants.ts";
 import type { Ingester } from "../../src/ingester/ingester.ts";
+import type { Context } from "../../src/process/context.ts";
 import { repairMetrics } from "../../src/replication/repair/metrics.ts";
 import { RepairSource } from "../../src/replication/repair/repair-source.ts";
 import {

@@ -1,5 +1,5 @@
 /** A ruler in a simulated process, wired as in src/app/ruler-modules.ts. Queries run in this thread. */
-import type { Context } from "../../src/app/module.ts";
+
 import { querierOptions } from "../../src/app/options.ts";
 import { rulerOptions } from "../../src/app/ruler-options.ts";
 import type { Clock } from "../../src/base/clock.ts";
@@ -9,6 +9,7 @@ import type { Cluster } from "../../src/cluster/cluster.ts";
 import type { Rings } from "../../src/cluster/rings.ts";
 import type { LimitsSource } from "../../src/model/limits.ts";
 import type { Bucket } from "../../src/objstore/bucket.ts";
+import type { Context } from "../../src/process/context.ts";
 import runQuery, { type QueryJob } from "../../src/promql/engine/worker.ts";
 import { xxhashLoaded } from "../../src/promql/engine/xxhash64.ts";
 import { Querier, type QuerierDependencies } from "../../src/querier/querier.ts";

@@ -35,7 +35,10 @@ export const LAYERS: Readonly<Record<string, number>> = {
   api: 5,
   ui: 6,
   config: 6,
+  process: 6.3,
   cluster: 6.5,
+  bucket: 6.7,
+  status: 6.8,
   app: 7,
   cli: 8,
 };

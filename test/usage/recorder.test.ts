@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
-import { s3Options } from "../../src/app/open-bucket.ts";
 import { tenantDeletionMark, USAGE_ROSTER_FILE, usageFile } from "../../src/blocks/layout.ts";
+import { s3Options } from "../../src/bucket/open-bucket.ts";
 import { defaultConfig } from "../../src/config/defaults.ts";
 import { USES_MAX } from "../../src/usage/tenant-record.ts";
 import { MINUTE_MS, World } from "./fixture.ts";

@@ -28,7 +28,7 @@ export async function withStorage(
   // The program that answers --help needs none of this.
   const [{ openBlocksBucket }, { systemBucketMachine }, { Overrides }, { Registry }] =
     await Promise.all([
-      import("../../../app/open-bucket.ts"),
+      import("../../../bucket/open-bucket.ts"),
       import("./system-bucket.ts"),
       import("../../../config/overrides.ts"),
       import("prom-client"),

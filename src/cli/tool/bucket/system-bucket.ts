@@ -1,6 +1,7 @@
 /** What a bucket stands on, where there is no server around it. */
-import { type BucketMachine, s3Options } from "../../../app/open-bucket.ts";
+
 import type { Logger } from "../../../base/logger.ts";
+import { type BucketMachine, s3Options } from "../../../bucket/open-bucket.ts";
 import type { Config } from "../../../config/config.ts";
 import { openCloudBucket } from "../../../objstore/cloud/open.ts";
 import { S3Lifecycle } from "../../../objstore/s3/lifecycle.ts";

@@ -1,0 +1,112 @@
+/** Gives the pages their sources, from the parts that this process has. */
+
+import { flagTexts, printConfig, userLimits } from "../config/print.ts";
+import { lacksHaTracker } from "../config/warnings.ts";
+import { blocksSources } from "../status/blocks-sources.ts";
+import { clusterSources, formKey } from "../status/cluster-sources.ts";
+import { NodeHealth } from "../status/node-health.ts";
+import { registerRuntimeInfo } from "../status/runtime-info.ts";
+import { TenantUsage } from "../status/tenant-usage.ts";
+import { BUILD } from "../sys/build.ts";
+import { registerPages } from "../ui/pages.ts";
+import { moduleOf } from "./module.ts";
+import { httpOptions } from "./options.ts";
+import type { Parts } from "./parts.ts";
+import { isRuleFederationOn } from "./ruler-options.ts";
+
+const module = moduleOf<Parts>();
+
+export const pagesModule = module(
+  "pages",
+  [
+    "http",
+    "limits",
+    "cluster",
+    "rings",
+    "rpc",
+    "haTracker?",
+    "bucket?",
+    "bucketGate?",
+    "bucketIndexes?",
+    "storeGateway?",
+    "compactor?",
+    "queryOverview?",
+    "queryApi?",
+    "gate",
+    "rulers?",
+    "ruler?",
+    "ingester?",
+    "distributor?",
+    "deletions?",
+  ],
+  (context, parts) => {
+    const { config, registry, overview } = context;
+    const { http, limits, cluster } = parts;
+    const options = {
+      ...httpOptions(config),
+      build: BUILD,
+      isSharding: config.queryFrontend.parallelizeShardableQueries,
+      rulerFeatures: () => {
+        const isOn = config.ruler.enabled && parts.rulers?.exist !== false;
+        return {
+          configApi: isOn && config.ruler.enableApi && config.rulerStorage.backend !== "local",
+          federation: isOn && isRuleFederationOn(config),
+        };
+      },
+      formKey: formKey(context, cluster),
+    };
+    const health = new NodeHealth(context, parts);
+    const usage = new TenantUsage(context, parts);
+    http.routes((app) => registerRuntimeInfo(app, context, limits));
+    http.routes((app) =>
+      registerPages(app, options, {
+        ...overview,
+        targets: config.target,
+        registry,
+        clock: context.machine.clock,
+        configText: (mode) => printConfig(config, mode),
+        flags: () => flagTexts(config),
+        runtimeConfigText: (mode) => limits.page(mode),
+        userLimits: (tenant) => userLimits(limits.forTenant(tenant), lacksHaTracker(config)),
+        retention: () => ({
+          defaults: config.limits,
+          tenants: limits.tenants,
+          localMs: parts.ingester && config.tsdb.retentionPeriodMs,
+        }),
+        health,
+        usage,
+        cluster: clusterSources(context, parts),
+        blocks: blocksSources(context.machine.clock, parts),
+        rules: parts.rulers && {
+          rules: parts.rulers,
+          tenants: () => parts.ruler?.tenants,
+          onlyTenant: config.auth.multitenancyEnabled ? undefined : config.auth.noAuthTenant,
+          nowMs: () => context.machine.clock.nowMs(),
+        },
+        cardinality: parts.queryApi && {
+          ...config.auth,
+          analysis: parts.queryApi,
+          turns: context.machine.turns,
+          gate: parts.gate.hook,
+          isCluster: !cluster.isSingleProcess,
+          tenants: async () => (await usage.cluster()).tenants,
+        },
+        queries: parts.queryOverview && {
+          ...parts.queryOverview,
+          nowMs: () => context.machine.clock.nowMs(),
+        },
+      }),
+    );
+    return {
+      part: undefined,
+      start: async () => {
+        usage.start();
+        await health.start();
+      },
+      stop: async () => {
+        usage.stop();
+        await health.stop();
+      },
+    };
+  },
+);
