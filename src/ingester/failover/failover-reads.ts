@@ -1,4 +1,5 @@
 /** What a push after an HA failover needs to know of its series' earlier samples (docs/internals/formats/ha-replica.md). */
+
 import { maxOf, minOf } from "../../base/arrays.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { Turns } from "../../base/turns.ts";
@@ -8,20 +9,20 @@ import type { UncheckedSample } from "../../kernel/host/unchecked-samples.ts";
 import { INTERVAL_SAMPLES_MIN } from "../../kernel/layout/head-reads.ts";
 import { gapRejection } from "../../rpc/gap-rejection.ts";
 import type { RejectedSamples, SeriesBatch } from "../../rpc/ingester.ts";
-import {
-  decodeLastSamples,
-  encodeLastSamples,
-  encodeTimes,
-  type LastSample,
-  sampleColumns,
-} from "../../rpc/last-samples.ts";
-import { histogramAt, type Samples } from "../../tsdb/block/sample-codec.ts";
+import { encodeTimes, type LastSample, sampleColumns } from "../../rpc/last-samples.ts";
 import type { PushRows } from "../push-rows.ts";
 import type { Tenant } from "../tenants.ts";
-import { type Lookup, SamplesById } from "./samples-by-id.ts";
-
-/** Read around the samples in question: enough to tell a series' interval. */
-const CONTEXT_MS = 10 * 60_000;
+import { readLastSamples } from "./last-samples.ts";
+import { previousTimes } from "./previous-times.ts";
+import {
+  CONTEXT_MS,
+  idWords,
+  overlapsBlocks,
+  type PushedSeries,
+  sampleAt,
+  seriesAmong,
+} from "./pushed-series.ts";
+import { SamplesById } from "./samples-by-id.ts";
 
 /** Longer intervals make no difference to the overlap. */
 const INTERVAL_MS_MAX = 0xffff;
@@ -83,42 +84,9 @@ export class FailoverReads {
   async lastSamples(tenant: Tenant | undefined, batch: SeriesBatch): Promise<BigInt64Array> {
     const { seriesCount } = batch;
     if (tenant === undefined) return encodeTimes(new Float64Array(seriesCount).fill(-Infinity));
-    if (batch.startAgesMs) return encodeTimes(await this.#previousTimes(tenant, batch));
+    if (batch.startAgesMs) return encodeTimes(await previousTimes(this.#samples, tenant, batch));
     const intervalsMs = batch.isFailover ? await this.#intervals(tenant, batch) : undefined;
-    const last = decodeLastSamples(tenant.head.lastSamples(batch.ids), seriesCount) ?? [];
-    const bits = bitsOf(batch.values);
-    const mayBeFlushed = overlapsBlocks(tenant, batch, this.#rule);
-    const refs = tenant.head.scan.reader.refsOfIds(idWords(batch));
-    const blocksLastMs = tenant.blocks.endMs - 1;
-    const series = seriesAmong(batch, (row) => {
-      const one = last[row];
-      // If the head has the series, its last sample is on disk.
-      if (one === undefined) return mayBeFlushed || refs[row] !== -1;
-      // Repair copies samples into blocks, not into the head.
-      if (mayBeFlushed && one.time < blocksLastMs) return true;
-      return samplesOf(batch, row).some(
-        (at) => batch.timestampsMs[at] === one.time && bits[at] === one.bits,
-      );
-    });
-    await this.#samples.read(tenant, series, ({ rows, pushed }, samples) => {
-      const stored = bitsOf(samples.values);
-      const isPushed = Array.from(samples.times, (timeMs, i) =>
-        pushed.get(timeMs)?.some((at) => bits[at] === stored[i]),
-      );
-      // An earlier attempt may have stored zeros before its samples. Forwarded, one would make the push's own samples overlap.
-      const isItsZero = (i: number) => isPushed[i + 1] && (isPushed[i - 1] || stored[i] === 0n);
-      const at = isPushed.findLastIndex((is, i) => !is && !isItsZero(i));
-      for (const row of rows) last[row] = at < 0 ? undefined : sampleAt(samples, at);
-      // What an earlier attempt has stored here must not be overlap elsewhere, or it would be acknowledged with one copy.
-      const mostMs =
-        2 *
-        ((samples.times[isPushed.indexOf(true, at + 1)] ?? Infinity) -
-          (samples.times[at] ?? -Infinity));
-      for (const row of rows)
-        if (intervalsMs && mostMs < 2 * this.#rule.skewMaxMs)
-          intervalsMs[row] = Math.min(mostMs, Math.abs(intervalsMs[row] || mostMs));
-    });
-    return encodeLastSamples(last, intervalsMs);
+    return await readLastSamples(this.#samples, this.#rule, tenant, batch, intervalsMs);
   }
 
   /** What the head lacks to find the overlap of these rows. Undefined: append them at once. */
@@ -164,39 +132,6 @@ export class FailoverReads {
         for (const row of rows) intervalsMs[row] = minOf(known) * (isSure ? 1 : -1);
     });
     return intervalsMs;
-  }
-
-  /** For each row, the time of the last sample before the row's own. It is exact only if it is after the row's start. */
-  async #previousTimes(tenant: Tenant, batch: SeriesBatch): Promise<Float64Array> {
-    const { seriesCount, sampleOffsets, timestampsMs, startAgesMs } = batch;
-    const timesMs = new Float64Array(seriesCount).map((_, row) =>
-      Number(timestampsMs[sampleOffsets[row] ?? 0] ?? 0),
-    );
-    const previousMs = tenant.head.scan.reader.timesBefore(batch.ids, timesMs);
-    const blocksEndMs = tenant.blocks.endMs;
-    const unknown: { row: number; startMs: number; timeMs: number }[] = [];
-    timesMs.forEach((timeMs, row) => {
-      const startMs = timeMs - (startAgesMs?.[sampleOffsets[row] ?? 0] ?? 0);
-      const isKnown = startMs >= blocksEndMs && !Number.isNaN(previousMs[row]);
-      if (!isKnown) unknown.push({ row, startMs, timeMs });
-    });
-    const ids = idWords(batch);
-    const idOf = (row = 0): Uint32Array => ids.subarray(4 * row, 4 * row + 4);
-    const lookups = Array.from(
-      Map.groupBy(unknown, ({ row }) => idOf(row).join()).values(),
-      (own) => ({
-        id: idOf(own[0]?.row),
-        minTimeMs: minOf(own.map(({ startMs }) => startMs)),
-        maxTimeMs: maxOf(own.map(({ timeMs }) => timeMs)),
-        own,
-      }),
-    );
-    await this.#samples.read(tenant, lookups, ({ own }, { times }) => {
-      for (const { row, timeMs } of own) {
-        previousMs[row] = times.findLast((stored) => stored < timeMs) ?? -Infinity;
-      }
-    });
-    return previousMs;
   }
 
   /**
@@ -249,57 +184,4 @@ export class FailoverReads {
       replicaHashes: undefined,
     };
   }
-}
-
-function overlapsBlocks(
-  { blocks }: Tenant,
-  { timestampsMs }: SeriesBatch,
-  rule: OverlapRule,
-): boolean {
-  const untilMs = maxOf(blocks.metas.map(({ maxTimeMs }) => maxTimeMs)) + rule.skewMaxMs;
-  return !blocks.isEmpty && timestampsMs.some((timeMs) => timeMs < untilMs);
-}
-
-function idWords({ ids, seriesCount }: SeriesBatch): Uint32Array {
-  return new Uint32Array(new Uint8Array(ids).buffer, 0, 4 * seriesCount);
-}
-
-interface PushedSeries extends Lookup {
-  readonly rows: readonly number[];
-  /** Its samples' indices in the batch, by time. Rows may have different values at one time. */
-  readonly pushed: ReadonlyMap<number, readonly number[]>;
-}
-
-/** The series that have a wanted row, each with all its rows. */
-function seriesAmong(batch: SeriesBatch, isWanted: (row: number) => boolean): PushedSeries[] {
-  const allRows = Array.from({ length: batch.seriesCount }, (_, row) => row);
-  const ids = idWords(batch);
-  // Grouping is slow, and mostly few rows are wanted.
-  const firstWords = new Set(allRows.filter(isWanted).map((row) => ids[4 * row]));
-  const likely = allRows.filter((row) => firstWords.has(ids[4 * row]));
-  const idOf = (row: number): Uint32Array => ids.subarray(4 * row, 4 * row + 4);
-  return [...Map.groupBy(likely, (row) => idOf(row).join()).values()].flatMap((rows) => {
-    const samples = rows.some(isWanted) ? rows.flatMap((row) => samplesOf(batch, row)) : [];
-    if (samples.length === 0) return [];
-    const pushed = Map.groupBy(samples, (at) => Number(batch.timestampsMs[at]));
-    const minTimeMs = minOf([...pushed.keys()]) - CONTEXT_MS;
-    return { id: idOf(rows[0] ?? 0), minTimeMs, maxTimeMs: Number.MAX_SAFE_INTEGER, rows, pushed };
-  });
-}
-
-function samplesOf({ sampleOffsets }: SeriesBatch, row: number): number[] {
-  const [from = 0, to = 0] = sampleOffsets.subarray(row, row + 2);
-  return Array.from({ length: to - from }, (_, at) => from + at);
-}
-
-function sampleAt(samples: Samples, at: number): LastSample {
-  return {
-    time: BigInt(samples.times[at] ?? 0),
-    bits: bitsOf(samples.values)[at] ?? 0n,
-    message: histogramAt(samples, at)?.slice(),
-  };
-}
-
-function bitsOf(values: Float64Array): BigInt64Array {
-  return new BigInt64Array(values.buffer, values.byteOffset, values.length);
 }
