@@ -9,7 +9,7 @@ import { temporaryFolder } from "./harness/folder.ts";
 import { Muninn } from "./harness/muninn.ts";
 import { check } from "./upgrade/check.ts";
 import {
-  checkExtras,
+  checkExemplarsAndMetadata,
   checkMixed,
   MIXED_AFTER_UPGRADE,
   MIXED_TENANT,
@@ -72,7 +72,7 @@ for (const [fixture, when] of [
       }
       if (hasMixed) {
         await checkMixed(muninn, "opened");
-        if (when === "a minute later") await checkExtras(muninn);
+        if (when === "a minute later") await checkExemplarsAndMetadata(muninn);
         await pushMixed(muninn, MIXED_AFTER_UPGRADE);
       }
       await push(muninn, ...AFTER_UPGRADE);
@@ -87,7 +87,7 @@ for (const [fixture, when] of [
       await using muninn = await Muninn.start(inPlace);
       await compacted(muninn);
       await checkAll(muninn, "replayed a WAL of both versions, migrated the bucket");
-      if (hasMixed && when === "a minute later") await checkExtras(muninn);
+      if (hasMixed && when === "a minute later") await checkExemplarsAndMetadata(muninn);
       await muninn.flush();
       await checkAll(muninn, "flushed");
       assert.equal((await muninn.stop()).code, 0);

@@ -170,7 +170,7 @@ const EXEMPLARS = MIXED.wal.timesMs.slice(-3).map((timeMs, i) => ({
 }));
 const METADATA = { help: "Latency in Tromsø.", unit: "seconds" };
 
-export async function pushExtras(muninn: Muninn): Promise<void> {
+export async function pushExemplarsAndMetadata(muninn: Muninn): Promise<void> {
   const pairs = (labels: Labels): object[] =>
     Object.entries(labels).map(([name, value]) => ({ name, value }));
   const exemplars = EXEMPLARS.map(({ labels, value, timeMs }) => ({
@@ -190,7 +190,7 @@ export async function pushExtras(muninn: Muninn): Promise<void> {
 }
 
 /** They expire soon after the kill. */
-export async function checkExtras(muninn: Muninn): Promise<void> {
+export async function checkExemplarsAndMetadata(muninn: Muninn): Promise<void> {
   const api = new Api(`${muninn.url}/prometheus`, MIXED_TENANT);
   const exemplars = EXEMPLARS.map(({ labels, value, timeMs }) => ({
     labels,

@@ -12,12 +12,12 @@ import { pollUntil } from "../harness/poll.ts";
 import { seconds } from "../harness/query.ts";
 import { check } from "./check.ts";
 import {
-  checkExtras,
+  checkExemplarsAndMetadata,
   checkMixed,
   MIXED,
   MIXED_DELETION,
   MIXED_TENANT,
-  pushExtras,
+  pushExemplarsAndMetadata,
   pushMixed,
   SERIES_RETENTION,
 } from "./mixed-tenant.ts";
@@ -200,9 +200,9 @@ await runAt(KILLED_AT_MS, { flags, signal: "SIGKILL" }, async (muninn, now) => {
   await check(muninn, "the release's own answers");
   if (!hasMixed) return;
   await pushMixed(muninn, MIXED.wal);
-  await pushExtras(muninn);
+  await pushExemplarsAndMetadata(muninn);
   await checkMixed(muninn, "the release's own answers");
-  await checkExtras(muninn);
+  await checkExemplarsAndMetadata(muninn);
   if (!hasRuler) return;
   await writeFile(join(folder.path, ALERTS_FILE), JSON.stringify(await startRules(muninn, now)));
   const stored = join(folder.path, "blocks/__mimir_cluster/muninn-ruler/progress/*.json");

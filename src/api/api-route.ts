@@ -1,7 +1,7 @@
 /** An endpoint of the query API. */
 
 import type { Buffer } from "node:buffer";
-import type { Share } from "../base/work.ts";
+import type { RequestBudget } from "../base/work.ts";
 import type { QueryStats } from "../query/stats.ts";
 import type { WindowedQuery } from "../query/window.ts";
 import type { JsonParts } from "./json.ts";
@@ -42,7 +42,7 @@ export interface Call {
   /** Aborts when the client disconnects or an operator cancels the query. */
   readonly signal: AbortSignal;
   /** For long work on the main thread. */
-  readonly share?: Share | undefined;
+  readonly budget?: RequestBudget | undefined;
   readonly stats: QueryStats;
   /** Set once a query's parameters are parsed. */
   request: WindowedQuery | undefined;

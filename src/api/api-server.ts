@@ -8,7 +8,7 @@ import { OpError } from "../base/errors.ts";
 import { freeLargeBytes } from "../base/free-bytes.ts";
 import type { Logger } from "../base/logger.ts";
 import { UNCOUNTED_BYTES } from "../base/memory-budget.ts";
-import type { Turns } from "../base/turns.ts";
+import type { TimeSlicer } from "../base/time-slicer.ts";
 import { endedWith } from "../http/disconnect.ts";
 import { bodyOf, lengthOf } from "../http/long-body.ts";
 import { requestParameters } from "../http/parameters.ts";
@@ -39,7 +39,7 @@ export interface ApiServerDependencies {
   readonly metrics: QueryApiMetrics;
   readonly clock: Clock;
   readonly logger: Logger;
-  readonly turns?: Turns;
+  readonly slicer?: TimeSlicer;
   readonly memoryBytes?: number;
 }
 
@@ -64,7 +64,7 @@ export class ApiServer {
     route: ApiRoute,
     url: string,
   ): Promise<Buffer | Readable> {
-    const { clock, metrics, overview, turns } = this.#deps;
+    const { clock, metrics, overview, slicer } = this.#deps;
     const startMs = clock.monotonicMs();
     const { tenant } = request;
     metrics.queries.inc({ op: route.op, user: tenant });
@@ -74,7 +74,7 @@ export class ApiServer {
     // A slow query must not hold the memory of pushes.
     request.bodyMemory?.close();
     const end = endedWith(reply);
-    const memory = new ResponseMemory(turns, tenant, (reason) => {
+    const memory = new ResponseMemory(slicer, tenant, (reason) => {
       if (outcome.responseBytes > 0) request.raw.socket.destroy();
       else end.abort(reason);
     });
@@ -88,7 +88,7 @@ export class ApiServer {
       noStore: /\bno-store\b/i.test(request.headers["cache-control"] ?? ""),
       signal: end.signal,
       // Without the signal: coalesced work may outlive the call that began it.
-      share: turns?.shareOf(tenant, undefined, memory),
+      budget: slicer?.budgetFor(tenant, undefined, memory),
       stats: newQueryStats(),
       request: undefined,
     };
@@ -104,7 +104,7 @@ export class ApiServer {
       memory.set(lengthOf(parts));
       outcome.responseBytes = lengthOf(parts);
       void reply.headers({ ...headers, "content-length": outcome.responseBytes });
-      if (turns && route.ownsResponse === true && outcome.responseBytes > UNCOUNTED_BYTES)
+      if (slicer && route.ownsResponse === true && outcome.responseBytes > UNCOUNTED_BYTES)
         whenSent(reply, () => freeLargeBytes(parts));
       return bodyOf(parts, clock);
     } catch (error) {

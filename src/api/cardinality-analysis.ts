@@ -39,7 +39,7 @@ const PRESENT_MS = 5 * 60_000;
 const BATCHED_METRICS_MAX = 200;
 const GROWTH_METRICS_MAX = 50_000;
 
-export type AnalysisCall = Pick<Call, "tenant" | "parameters" | "signal" | "share">;
+export type AnalysisCall = Pick<Call, "tenant" | "parameters" | "signal" | "budget">;
 
 /** `querier` must be one that records no use. */
 export interface AnalysisDependencies
@@ -160,7 +160,7 @@ export class CardinalityAnalysis {
         started: sum("started"),
         ended: sum("ended"),
       },
-      metrics: await perform(first, call.share),
+      metrics: await perform(first, call.budget),
       warnings: [...warnings],
     };
   }
@@ -207,7 +207,7 @@ export class CardinalityAnalysis {
   }
 
   #statistics(
-    { tenant, signal, share }: AnalysisCall,
+    { tenant, signal, budget }: AnalysisCall,
     request: Omit<LabelStatisticsRequest, "sizeMaxBytes">,
   ): Promise<WithWarnings<LabelStatistics>> {
     const sizeMaxBytes = this.#limitsOf(tenant).labelNamesAndValuesResultsMaxSizeBytes;
@@ -215,7 +215,7 @@ export class CardinalityAnalysis {
       ...request,
       sizeMaxBytes,
       signal,
-      share,
+      budget,
     });
   }
 
@@ -258,9 +258,9 @@ function listOf<Item>(items: readonly Item[]): { length: number; at: (index: num
 async function largest<Metric extends MetricSeries>(
   metrics: readonly Metric[],
   limit: number,
-  { share }: AnalysisCall,
+  { budget }: AnalysisCall,
 ): Promise<Metric[]> {
   const bySeries = (a: Metric, b: Metric): number =>
     b.seriesCount - a.seriesCount || compareText(a.name, b.name);
-  return await perform(firstOfInSteps(listOf(metrics), limit, bySeries), share);
+  return await perform(firstOfInSteps(listOf(metrics), limit, bySeries), budget);
 }

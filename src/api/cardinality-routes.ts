@@ -58,7 +58,7 @@ export function cardinalityRoutes(
       const names = labelNamesOf(call.parameters, limits);
       const limit = limitOf(call.parameters);
       const found = await statisticsOf(call, deps, limits, names);
-      return await perform(labelValuesJson(found, limit), call.share);
+      return await perform(labelValuesJson(found, limit), call.budget);
     }),
     route("active_series", (call, limits) => activeSeries(call, deps, limits)),
     route("growth", async (call) => growthJson(await analysis.growth(call))),
@@ -73,7 +73,7 @@ export function cardinalityRoutes(
 
 /** `names` empty: all labels. */
 async function statisticsOf(
-  { tenant, parameters, signal, share }: Call,
+  { tenant, parameters, signal, budget }: Call,
   { statistics, clock }: ApiDependencies,
   limits: Limits,
   names: readonly string[],
@@ -86,7 +86,7 @@ async function statisticsOf(
     valuesMax: 0,
     sizeMaxBytes: limits.labelNamesAndValuesResultsMaxSizeBytes,
     signal,
-    share,
+    budget,
   });
 }
 

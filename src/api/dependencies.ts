@@ -1,7 +1,7 @@
 import type { Clock } from "../base/clock.ts";
 import type { LimitsSource } from "../model/limits.ts";
 import type { QueryEstimates } from "../query/estimates.ts";
-import type { ExtrasService } from "../query/extras-service.ts";
+import type { ExemplarMetadataService } from "../query/exemplar-metadata-service.ts";
 import type { QueryService } from "../query/service.ts";
 import type { TenantStatistics } from "../query/tenant-statistics.ts";
 import type { CardinalityStore } from "./cardinality-cache.ts";
@@ -9,7 +9,7 @@ import type { QueryAdmission } from "./query-admission.ts";
 
 export interface ApiDependencies {
   readonly querier: QueryService;
-  readonly extras: ExtrasService;
+  readonly exemplarsAndMetadata: ExemplarMetadataService;
   readonly statistics: TenantStatistics;
   readonly limits: LimitsSource;
   readonly clock: Clock;

@@ -18,14 +18,14 @@ const LOOKUP_TIMEOUT_MS = 2_000;
 /** Takes the parameters of `query_range`, or of `query` if there is no `step`. */
 export async function explainQuery(
   { querier, estimates, clock }: Pick<ApiDependencies, "querier" | "estimates" | "clock">,
-  { tenant, parameters, signal, share }: Call,
+  { tenant, parameters, signal, budget }: Call,
   options: Omit<QueryRequest, keyof QueryWindow | "limit">,
   nowMs: number,
 ): Promise<JsonParts> {
   const limit = limitOf(parameters);
   const isRange = (parameters.get("step") ?? "") !== "";
   const window = isRange ? rangeOf(parameters) : instantOf(parameters, nowMs);
-  const { plan, text, selectors } = await inTurn(share, () =>
+  const { plan, text, selectors } = await inTurn(budget, () =>
     querier.explain(tenant, { ...window, limit, ...options }),
   );
   const inIngesters = (await estimates.of(tenant, selectors, signal)) ?? [];

@@ -18,7 +18,7 @@ export function expressionRoutes({ limits }: ApiDependencies): readonly ApiRoute
     return parsedQuery(query, own);
   };
   const answer = (call: Call, shown: (expr: Expr) => unknown) =>
-    inTurn(call.share, () => success(JSON.stringify(shown(parse(call))), NO_ANNOTATIONS));
+    inTurn(call.budget, () => success(JSON.stringify(shown(parse(call))), NO_ANNOTATIONS));
   const methods = ["GET", "POST"] as const;
   return [
     {

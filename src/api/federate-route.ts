@@ -34,7 +34,7 @@ export function federateRoute(
       const headers = { "content-type": expositionType(exposition) };
       const selectors = await perform(
         parseSelectors(new Set(parameters.getAll("match[]")), refuse, parseOpenSelector),
-        call.share,
+        call.budget,
       );
       if (selectors.length === 0) return { body: Buffer.alloc(0), headers };
       const nowMs = clock.nowMs();

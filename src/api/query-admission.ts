@@ -26,7 +26,7 @@ export class QueryAdmission {
 
   /** Throws an OpError if the query is rejected. */
   async admit(call: Call, request: QueryRequest): Promise<void> {
-    const limits = await inTurn(call.share, () => {
+    const limits = await inTurn(call.budget, () => {
       const own = this.checkBlocked(call.tenant, request);
       // Compiling regular expressions can be slow. Later stages find the tree in the parser's cache.
       if (request.query.includes("~")) parsedQuery(request.query, own);

@@ -29,7 +29,7 @@ export function queryRoutes(deps: ApiDependencies): readonly ApiRoute[] {
     let { warnings } = result;
     const cut =
       request.limit > 0
-        ? await perform(firstSeries(result.body, request.limit), call.share)
+        ? await perform(firstSeries(result.body, request.limit), call.budget)
         : undefined;
     if (cut !== undefined) {
       data = cut;

@@ -44,10 +44,10 @@ export function readRoutes({ reader, admission }: ReadRouteDependencies): readon
       ownsResponse: true,
       handle: async (call) => {
         const { tenant, signal, stats } = call;
-        const request = await inTurn(call.share, () => requestOf(call.body));
+        const request = await inTurn(call.budget, () => requestOf(call.body));
         for (const query of request.questions.map(asQuery)) {
           call.request ??= query;
-          await inTurn(call.share, () => admission.checkBlocked(tenant, query));
+          await inTurn(call.budget, () => admission.checkBlocked(tenant, query));
         }
         const { format, bytes } = await reader.read(tenant, request, signal, stats);
         const result = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);

@@ -1,15 +1,15 @@
 /** Counts a response from its first part until it is sent. What it is made from exists already, so it cannot wait for room. */
 import type { OpError } from "../base/errors.ts";
 import type { MemoryAccount } from "../base/memory-budget.ts";
-import type { Turns } from "../base/turns.ts";
+import type { TimeSlicer } from "../base/time-slicer.ts";
 
 export class ResponseMemory {
   readonly #account: MemoryAccount | undefined;
   #eviction: OpError | undefined;
 
   /** `evict`: see MemoryAccount. */
-  constructor(turns: Turns | undefined, tenant: string, evict: (reason: OpError) => void) {
-    this.#account = turns?.open("queries", tenant);
+  constructor(slicer: TimeSlicer | undefined, tenant: string, evict: (reason: OpError) => void) {
+    this.#account = slicer?.open("queries", tenant);
     this.#account?.onEviction((reason) => {
       this.#eviction = reason;
       this.close();

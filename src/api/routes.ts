@@ -12,8 +12,8 @@ import { ApiServer, type ApiServerDependencies } from "./api-server.ts";
 import { cardinalityRoutes } from "./cardinality-routes.ts";
 import type { ApiDependencies } from "./dependencies.ts";
 import { emptyRoutes } from "./empty-routes.ts";
+import { exemplarMetadataRoutes } from "./exemplar-metadata-routes.ts";
 import { expressionRoutes } from "./expression-routes.ts";
-import { extrasRoutes } from "./extras-routes.ts";
 import { featuresRoute } from "./features-route.ts";
 import { federateRoute } from "./federate-route.ts";
 import { QueryAdmission } from "./query-admission.ts";
@@ -56,12 +56,12 @@ export function registerQueryRoutes(
     ...seriesRoutes(parts),
     ...expressionRoutes(parts),
     featuresRoute(parts, options),
-    ...extrasRoutes(parts),
+    ...exemplarMetadataRoutes(parts),
     ...readRoutes(parts),
     federateRoute(parts, options),
     ...cardinalityRoutes(unrecorded),
     ...statisticsRoutes(parts),
-    ...rulesRoutes(dependencies.rules, dependencies.turns),
+    ...rulesRoutes(dependencies.rules, dependencies.slicer),
     ...emptyRoutes(),
   ];
   registerApiRoutes(app, options, routes, dependencies);

@@ -1,7 +1,7 @@
 /** `/api/v1/rules`, `alerts` and `alertmanagers`: the running state of the rulers. */
 import { jsonParts } from "../base/json-parts.ts";
 import { compareText } from "../base/text-order.ts";
-import type { Turns } from "../base/turns.ts";
+import type { TimeSlicer } from "../base/time-slicer.ts";
 import { finish } from "../base/work.ts";
 import { compileMatcher } from "../model/compiled-matcher.ts";
 import { quoteGo } from "../promql/syntax/go-text.ts";
@@ -27,10 +27,15 @@ const ALERTS: RuleFilter = {
   excludeAlerts: false,
 };
 
-export function rulesRoutes(service: RulesService, turns: Turns | undefined): readonly ApiRoute[] {
+export function rulesRoutes(
+  service: RulesService,
+  slicer: TimeSlicer | undefined,
+): readonly ApiRoute[] {
   const json = async ({ tenant, signal }: Call, data: object, path: readonly string[]) => {
     const work = jsonParts(data, path);
-    return turns ? await turns.withShare(tenant, signal, (share) => share.run(work)) : finish(work);
+    return slicer
+      ? await slicer.withBudget(tenant, signal, (budget) => budget.run(work))
+      : finish(work);
   };
   const list = async ({ tenant, signal }: Call, filter: RuleFilter) => {
     const listed: Listed[] = [];

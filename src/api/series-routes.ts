@@ -62,7 +62,7 @@ export function seriesRoutes({ querier }: ApiDependencies): readonly ApiRoute[] 
 
 /** `start` and `end` default to all time. */
 async function labelsQuery(
-  { parameters, noStore, share }: Call,
+  { parameters, noStore, budget }: Call,
   refuseMatchers: (reason: string) => OpError = badData,
 ): Promise<LabelsQuery> {
   const limit = limitOf(parameters);
@@ -70,14 +70,14 @@ async function labelsQuery(
   const endMs = optionalTimeMs(parameters, "end", TIME_MAX_MS);
   const matcherSets = await perform(
     parseSelectors(parameters.getAll("match[]"), refuseMatchers),
-    share,
+    budget,
   );
   const partialResponse = optionalBoolean(parameters, "partial_response");
   return { limit, startMs, endMs, matcherSets, partialResponse, noStore };
 }
 
-async function listed({ share }: Call, found: ListResult<string>): Promise<JsonParts> {
-  return success(await perform(listJson(found.items), share), annotationsOf(found));
+async function listed({ budget }: Call, found: ListResult<string>): Promise<JsonParts> {
+  return success(await perform(listJson(found.items), budget), annotationsOf(found));
 }
 
 function annotationsOf({ truncated, warnings }: ListStatus): ResponseAnnotations {

@@ -31,7 +31,7 @@ export function statisticsRoutes({ statistics, limits }: ApiDependencies): reado
       path: "status/tsdb",
       op: "tsdb_status",
       isForOneTenant: true,
-      handle: async ({ tenant, parameters, signal, share }) => {
+      handle: async ({ tenant, parameters, signal, budget }) => {
         const limit = optionalInteger(parameters, "limit") ?? LIMIT_DEFAULT;
         if (limit < 1) throw badData("limit must be a positive number");
         if (limit > LIMIT_MAX) throw badData(`limit must not exceed ${LIMIT_MAX}`);
@@ -41,7 +41,7 @@ export function statisticsRoutes({ statistics, limits }: ApiDependencies): reado
           valuesMax: Math.max(limit, VALUES_MIN),
           sizeMaxBytes: limits.forTenant(tenant).labelNamesAndValuesResultsMaxSizeBytes,
           signal,
-          share,
+          budget,
         });
         return success(JSON.stringify(tsdbStatus(found, limit)), {
           warnings: found.warnings,

@@ -2,7 +2,7 @@
 import type { Config } from "../config/config.ts";
 
 const DEFAULTS_MEMORY_BYTES = 4 * 2 ** 30;
-const EXTRAS_SHARE = 1 / 32;
+const EXEMPLAR_METADATA_SHARE = 1 / 32;
 const STORE = "blocks_storage.bucket_store";
 
 type CacheConfig = Config["storeGateway"]["indexCache"];
@@ -12,15 +12,15 @@ export function withCacheSizes(
   explicit: ReadonlySet<string>,
   memoryBytes = Infinity,
 ): Config {
-  const extras = (key: string, bytes: number): number =>
-    explicit.has(key) ? bytes : Math.min(bytes, Math.floor(memoryBytes * EXTRAS_SHARE));
+  const fitted = (key: string, bytes: number): number =>
+    explicit.has(key) ? bytes : Math.min(bytes, Math.floor(memoryBytes * EXEMPLAR_METADATA_SHARE));
   const ingester = {
     ...config.ingester,
-    maxExemplarsSizeBytes: extras(
+    maxExemplarsSizeBytes: fitted(
       "ingester.max_exemplars_size",
       config.ingester.maxExemplarsSizeBytes,
     ),
-    maxMetadataSizeBytes: extras(
+    maxMetadataSizeBytes: fitted(
       "ingester.max_metadata_size",
       config.ingester.maxMetadataSizeBytes,
     ),

@@ -78,7 +78,7 @@ export const distributorModule = module(
     "distributorRing",
     "haTracker",
     "ingester?",
-    "extrasWriter",
+    "exemplarMetadataWriter",
     "deletions?",
   ],
   (context, parts) => {
@@ -99,7 +99,7 @@ export const distributorModule = module(
       instanceLimits: () => limits.instanceLimits.distributor,
       ingesterLimits: () => limits.instanceLimits.ingester,
       appender,
-      extras: parts.extrasWriter,
+      exemplarsAndMetadata: parts.exemplarMetadataWriter,
       healthyDistributors: () => healthyMembers(rings.distributor),
       sharedUse: parts.cluster.isSingleProcess
         ? undefined

@@ -17,7 +17,7 @@ import { SENDERS_CALLS } from "../rpc/calls/status.ts";
 import { routesOf } from "../rpc/http/call.ts";
 import { headChunkMetrics } from "../tsdb/head-chunks/metrics.ts";
 import { walMetrics } from "../tsdb/wal/metrics.ts";
-import { extrasStoreModule } from "./extras-store-module.ts";
+import { exemplarMetadataStoreModule } from "./exemplar-metadata-store-module.ts";
 import { markNewWal } from "./listen-address.ts";
 import { type Module, moduleOf } from "./module.ts";
 import { ingesterOptions, lifecyclerOptions } from "./options.ts";
@@ -123,7 +123,13 @@ export const ingesterModules: readonly Module<Parts>[] = [
         isBucketAgreed: isBucketRead,
       });
       return {
-        part: { ingester: part, lifecycler, member, publisher, writeCopies: cuts.writeCopies },
+        part: {
+          ingester: part,
+          lifecycler,
+          member,
+          publisher,
+          writeRepairedBlock: cuts.writeRepairedBlock,
+        },
         start: async () => {
           await lifecycler.enter(instanceAddress(context, "ingester", rpc.address));
           await bucketGate.publishAs(member);
@@ -146,13 +152,13 @@ export const ingesterModules: readonly Module<Parts>[] = [
     },
   ),
 
-  extrasStoreModule,
+  exemplarMetadataStoreModule,
 
   repairModule,
 
   module(
     "ingesterRing",
-    ["ingester", "extrasStore", "repair", "http"],
+    ["ingester", "exemplarMetadataStore", "repair", "http"],
     (_context, { ingester: { lifecycler }, http }) => {
       http.routes((app) => registerLifecycleRoutes(app, lifecycler));
       return {

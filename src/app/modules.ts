@@ -8,7 +8,7 @@
 import type { Config } from "../config/config.ts";
 import type { Target } from "../config/targets.ts";
 import { appenderModule } from "./appender-module.ts";
-import { extrasWriteModules } from "./extras-modules.ts";
+import { exemplarMetadataWriteModules } from "./exemplar-metadata-modules.ts";
 import type { Module } from "./module.ts";
 import { pagesModule } from "./pages-module.ts";
 import type { Parts } from "./parts.ts";
@@ -37,7 +37,7 @@ export async function loadModules(targets: readonly Target[]): Promise<readonly 
     identityModules,
     usageModule,
     ingester?.ingesterModules,
-    extrasWriteModules,
+    exemplarMetadataWriteModules,
     distributor?.distributorRingModules,
     appenderModule,
     blockModules,

@@ -1,6 +1,6 @@
 /** A distributor's OTLP handler, with what it needs of the cluster to convert deltas. */
 import { OpError } from "../base/errors.ts";
-import { pause } from "../base/turns.ts";
+import { pause } from "../base/time-slicer.ts";
 import { instanceId } from "../cluster/ring-names.ts";
 import type { Distributor } from "../distributor/distributor.ts";
 import type { DistributorOptions } from "../distributor/options.ts";

@@ -86,7 +86,7 @@ export const pagesModule = module(
         cardinality: parts.queryApi && {
           ...config.auth,
           analysis: parts.queryApi,
-          turns: context.machine.turns,
+          slicer: context.machine.slicer,
           gate: parts.gate.hook,
           isCluster: !cluster.isSingleProcess,
           tenants: async () => (await usage.cluster()).tenants,

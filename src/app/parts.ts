@@ -13,20 +13,20 @@ import type { CompactorDependencies } from "../compactor/compactor.ts";
 import type { CompactorComponent } from "../compactor/component.ts";
 import type { Overrides } from "../config/overrides.ts";
 import type { Distributor } from "../distributor/distributor.ts";
-import type { ExtrasStore } from "../distributor/extras-store.ts";
+import type { ExemplarMetadataSink } from "../distributor/exemplars-metadata/sink.ts";
 import type { HaTracker } from "../distributor/ha-tracker/ha-tracker.ts";
 import type { HttpServer } from "../http/server.ts";
-import type { IngesterExtras } from "../ingester/extras/ingester-extras.ts";
+import type { ExemplarMetadataStore } from "../ingester/exemplars-metadata/store.ts";
 import type { Ingester } from "../ingester/ingester.ts";
 import type { Lifecycler } from "../ingester/lifecycler.ts";
 import type { QuerierComponent } from "../querier/component.ts";
 import type { WithSidecarsDependencies } from "../querier/sources/sidecars/with-sidecars.ts";
-import type { ExtrasService } from "../query/extras-service.ts";
+import type { ExemplarMetadataService } from "../query/exemplar-metadata-service.ts";
 import type { QueryFrontend } from "../query-frontend/frontend.ts";
 import type { Queriers } from "../query-frontend/scheduler/component.ts";
 import type { BucketGate } from "../replication/bucket-gate.ts";
 import type { ExemplarStore } from "../replication/repair/local-data.ts";
-import type { WriteCopies } from "../replication/repair/write-copies.ts";
+import type { WriteRepairedBlock } from "../replication/repair/write-repaired-block.ts";
 import type { RingMember } from "../replication/ring-member.ts";
 import type { ReplicaStatePublisher } from "../replication/state-publisher.ts";
 import type { Member } from "../ring/ring-view.ts";
@@ -65,19 +65,19 @@ export interface Parts {
     readonly lifecycler: Lifecycler;
     readonly member: RingMember;
     readonly publisher: ReplicaStatePublisher;
-    readonly writeCopies: WriteCopies;
+    readonly writeRepairedBlock: WriteRepairedBlock;
   };
   readonly repair: undefined;
   /** The exemplars and metadata of this process's ingester. */
-  readonly extrasStore: ExemplarMetadataClient &
+  readonly exemplarMetadataStore: ExemplarMetadataClient &
     ExemplarStore &
-    Pick<IngesterExtras, "createdAtMs">;
-  readonly extrasClients: {
+    Pick<ExemplarMetadataStore, "createdAtMs">;
+  readonly exemplarMetadataClients: {
     readonly ingesterFor: (member: Member) => ExemplarMetadataClient;
     readonly sidecarFor: (member: Member) => ExemplarMetadataReads;
   };
-  readonly extrasWriter: ExtrasStore;
-  readonly extrasReader: ExtrasService;
+  readonly exemplarMetadataWriter: ExemplarMetadataSink;
+  readonly exemplarMetadataReader: ExemplarMetadataService;
   readonly ingesterRing: Lifecycler;
   readonly distributorRing: RingMember;
   /** Undefined: pairs are not followed. */

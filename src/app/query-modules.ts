@@ -42,7 +42,7 @@ import { incompleteness, outsideWarnings, planReads } from "../replication/compl
 import { extraAheadMs } from "../replication/write-quorums.ts";
 import { QuerierServer } from "../rpc/querier/server.ts";
 import { registerBackfillHint, registerConfigRoutes } from "../ruler/api/config-routes.ts";
-import { extrasReaderModule } from "./extras-reader-module.ts";
+import { exemplarMetadataReaderModule } from "./exemplar-metadata-reader-module.ts";
 import { membership } from "./membership.ts";
 import { type Module, moduleOf } from "./module.ts";
 import { httpOptions, ingesterReadOptions, querierOptions } from "./options.ts";
@@ -160,7 +160,7 @@ export const queryModules: readonly Module<Parts>[] = [
             withSidecars.inexactSinceMs(tenant),
           ),
         ],
-        turns: machine.turns,
+        slicer: machine.slicer,
         openPool: machine.openQueryPool,
         limits: withSidecarPairs(limits, sidecarReads.sidecars, bucketIndexes),
         clock: machine.clock,
@@ -179,7 +179,7 @@ export const queryModules: readonly Module<Parts>[] = [
         ring: rings.querier,
         clientOptions: rpc.clientOptions,
         limits,
-        turns: machine.turns,
+        slicer: machine.slicer,
         clock: machine.clock,
         registry,
       });
@@ -225,7 +225,7 @@ export const queryModules: readonly Module<Parts>[] = [
           limits: federatedLimits(withSidecarPairs(limits, parts.sidecarReads.sidecars, indexes)),
           indexes,
           clock: machine.clock,
-          turns: machine.turns,
+          slicer: machine.slicer,
           cache,
           estimates,
           shardingMetrics: shardingMetrics(registry),
@@ -235,7 +235,7 @@ export const queryModules: readonly Module<Parts>[] = [
     },
   ),
 
-  extrasReaderModule,
+  exemplarMetadataReaderModule,
 
   rulerPeersModule,
 ];
@@ -258,7 +258,7 @@ export const queryApiModules: readonly Module<Parts>[] = [
       "deletions",
       "queryOverview",
       "queriers",
-      "extrasReader",
+      "exemplarMetadataReader",
       "rulerPeers",
       "rulers",
       "ruler?",
@@ -274,7 +274,7 @@ export const queryApiModules: readonly Module<Parts>[] = [
         ...machine,
         querier: parts.queryFrontend ?? queriers.querier,
         reader: queriers.reader,
-        extras: parts.extrasReader,
+        exemplarsAndMetadata: parts.exemplarMetadataReader,
         rules: parts.rulers,
         recorder: parts.metricUsage,
         limits: federatedLimits(limits),

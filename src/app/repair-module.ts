@@ -14,10 +14,28 @@ const RING_DELAY_MS = 1000;
 
 export const repairModule = moduleOf<Parts>()(
   "repair",
-  ["limits", "bucket", "deletedTenants", "cluster", "rings", "rpc", "ingester", "extrasStore"],
+  [
+    "limits",
+    "bucket",
+    "deletedTenants",
+    "cluster",
+    "rings",
+    "rpc",
+    "ingester",
+    "exemplarMetadataStore",
+  ],
   (
     context,
-    { limits, bucket, deletedTenants, cluster, rings, rpc, ingester, extrasStore: exemplars },
+    {
+      limits,
+      bucket,
+      deletedTenants,
+      cluster,
+      rings,
+      rpc,
+      ingester,
+      exemplarMetadataStore: exemplars,
+    },
   ) => {
     if (cluster.isSingleProcess) return { part: undefined };
     const { machine, registry } = context;
@@ -39,7 +57,7 @@ export const repairModule = moduleOf<Parts>()(
       logger: machine.logger.child({ component: "repair" }),
       bucket: bucket.bucketFor("ingester"),
       metrics: repairMetrics(registry),
-      writeCopies: ingester.writeCopies,
+      writeRepairedBlock: ingester.writeRepairedBlock,
       ring: rings.ingester,
       member: ingester.member,
       unreachable: () => new Set(cluster.reachability?.failing().keys()),

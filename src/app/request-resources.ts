@@ -1,7 +1,7 @@
 /** What the parts of a process share: time on the main thread, and the account of memory with the budgets of requests. */
 import type { Registry } from "prom-client";
 import { MemoryBudget } from "../base/memory-budget.ts";
-import { Turns } from "../base/turns.ts";
+import { TimeSlicer } from "../base/time-slicer.ts";
 import type { Config } from "../config/config.ts";
 import type { Machine } from "../process/machine.ts";
 import { budgetMetrics } from "./metrics.ts";
@@ -19,7 +19,7 @@ export function requestResources(
   { server }: Config,
   { clock, memoryBytes = Infinity }: Machine,
   registry: Registry,
-): Required<Pick<Machine, "turns" | "bodyBudget" | "decodedBudget" | "memory">> {
+): Required<Pick<Machine, "slicer" | "bodyBudget" | "decodedBudget" | "memory">> {
   const memory = processMemory(memoryBytes, registry);
   const partOf = (part: number) => (): number =>
     Math.floor((server.requestMemoryBudgetBytes || memory.requestBytes) * part);
@@ -34,7 +34,7 @@ export function requestResources(
   for (const budget of Object.values(budgets)) memory.watchRequests(budget);
   budgetMetrics(registry, budgets);
   return {
-    turns: new Turns(clock, budgets),
+    slicer: new TimeSlicer(clock, budgets),
     bodyBudget: budgets.bodies,
     decodedBudget: budgets.decoded,
     memory,

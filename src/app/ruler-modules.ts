@@ -224,9 +224,9 @@ export const rulerModules: readonly Module<Parts>[] = [
       rpc.serve(routesOf(RULER_CALLS, part));
       const stored = new StoredRuleUses(parts.metricUsage);
       // No tenant has this name, so the work takes its own turns.
-      const share = machine.turns?.shareOf("", undefined);
+      const budget = machine.slicer?.budgetFor("", undefined);
       parts.metricUsage.beforeSave(async () =>
-        perform(stored.record(part.storedGroups, clock.monotonicMs()), share),
+        perform(stored.record(part.storedGroups, clock.monotonicMs()), budget),
       );
       const stop = async (): Promise<void> => {
         // The ruler may be waiting for a vote.
@@ -287,7 +287,7 @@ const rulerApiModule: Module<Parts> = module(
       registerApiRoutes(
         app,
         { ...querierOptions(config), prometheusPrefix },
-        rulesRoutes(rulers, machine.turns),
+        rulesRoutes(rulers, machine.slicer),
         {
           ...machine,
           overview: { active: new ActiveQueries(machine), history: new QueryHistory() },

@@ -30,7 +30,7 @@ export const sidecarModules: readonly Module<Parts>[] = [
         clock: machine.clock,
       }),
     });
-    rpc.serve([...sidecarRoutes(part.reads), ...sidecarExemplarRoutes(part.extras)]);
+    rpc.serve([...sidecarRoutes(part.reads), ...sidecarExemplarRoutes(part.exemplarsAndMetadata)]);
     return { part, start: () => part.start(), stop: () => part.stop() };
   }),
 

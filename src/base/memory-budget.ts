@@ -35,7 +35,7 @@ export interface MemoryBudgetOptions {
 
 export interface MemoryAccount {
   readonly heldBytes: number;
-  /** Undefined: granted. Otherwise see Share.reserve. */
+  /** Undefined: granted. Otherwise see RequestBudget.reserve. */
   reserve(bytes: number): Promise<void> | undefined;
   /** Counts a response that is already allocated. */
   charge(bytes: number): void;

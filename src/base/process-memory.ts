@@ -10,7 +10,7 @@ const MEMORY_OWNERS = [
   "cuts",
   "tenants",
   "known-series",
-  "extras",
+  "exemplars-metadata",
   "alerts",
   "rule-groups",
   "caches",

@@ -3,7 +3,7 @@
  * memory. Waiting for the budget there could deadlock. So the work gives up, waits with nothing in hand, and runs again.
  */
 import { UNCOUNTED_BYTES } from "./memory-budget.ts";
-import type { Share } from "./work.ts";
+import type { RequestBudget } from "./work.ts";
 
 /** Whether this attempt may have so many bytes in all. After false it must end; its result or error is discarded. */
 export type Admit = (totalBytes: number) => boolean;
@@ -13,7 +13,7 @@ const GROWTH_TOLERATED = 1 / 16;
 
 /** What is admitted stays reserved until the request ends. */
 export async function retryForMemory<Result>(
-  memory: Pick<Share, "reserve"> | undefined,
+  memory: Pick<RequestBudget, "reserve"> | undefined,
   attempt: (admit: Admit) => Promise<Result>,
 ): Promise<Result> {
   let reservedBytes = 0;

@@ -6,7 +6,7 @@
 export type Work<Result> = Generator<number | undefined, Result, undefined>;
 
 /** One request's access to the main thread and the memory budget. */
-export interface Share {
+export interface RequestBudget {
   /** Starts in the same tick unless the tenant has used up its turn. Rejects when the request is cancelled. */
   run<Result>(work: Work<Result>): Promise<Result>;
   /** Resolves when the request may allocate so much more. Rejects with OpError "max-query-memory" or "memory-exhausted". */
@@ -21,20 +21,20 @@ export function finish<Result>(work: Work<Result>): Result {
   }
 }
 
-/** Without a share, at once. */
+/** Without a budget, at once. */
 export function perform<Result>(
   work: Work<Result>,
-  share: Share | undefined,
+  budget: RequestBudget | undefined,
 ): Promise<Result> | Result {
-  return share === undefined ? finish(work) : share.run(work);
+  return budget === undefined ? finish(work) : budget.run(work);
 }
 
 /** For one step that an input can make long, such as parsing: it waits for the tenant's turn, and counts towards it. */
 export function inTurn<Result>(
-  share: Share | undefined,
+  budget: RequestBudget | undefined,
   step: () => Result,
 ): Promise<Result> | Result {
-  return perform(oneStep(step), share);
+  return perform(oneStep(step), budget);
 }
 
 // oxlint-disable-next-line require-yield -- it has one step

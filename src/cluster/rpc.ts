@@ -142,7 +142,7 @@ export class Rpc {
     this.#gateways.follow(rings.storeGateway);
     this.#server = new RpcServer(await this.#serverOptions(), {
       ...common,
-      turns: machine.turns,
+      slicer: machine.slicer,
       httpMetrics,
       noteGarbage: machine.noteGarbage,
       epochMs: () => this.#local?.epochMs(),

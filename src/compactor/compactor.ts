@@ -24,7 +24,7 @@ import { planUsageExpiry } from "./deletion/usage-expiry.ts";
 import { VerifyBudget } from "./deletion/verified-plan.ts";
 import { IdleTenants, idleReviewPeriodMs } from "./idle-tenants.ts";
 import { Inventories } from "./inventory.ts";
-import { JobDesk } from "./jobs/job-desk.ts";
+import { JobDispatcher } from "./jobs/job-dispatcher.ts";
 import type { JobRunner } from "./jobs/job-runner.ts";
 import type { CompactorMetrics } from "./metrics.ts";
 import { Migration, planMigration } from "./migration.ts";
@@ -62,7 +62,7 @@ export class Compactor {
   readonly #deps: CompactorDependencies;
   readonly #cleaner: Cleaner;
   readonly #reviewDeps: ReviewDependencies;
-  readonly #desk: JobDesk;
+  readonly #dispatcher: JobDispatcher;
   /** As the cleanups and the compaction rounds found them. */
   readonly #idle: Readonly<Record<"cleanup" | "compaction", IdleTenants>>;
   /** All tenants, as the last cleanup listed them at a monotonic time. */
@@ -92,7 +92,7 @@ export class Compactor {
     });
     this.#reviewDeps = withInventories();
     this.#cleaner = new Cleaner(options, { ...withInventories(), markAges: new MarkAges() });
-    this.#desk = new JobDesk(deps);
+    this.#dispatcher = new JobDispatcher(deps);
     const periodMs = idleReviewPeriodMs(options);
     this.#idle = {
       cleanup: new IdleTenants({ ...options, periodMs }, deps),
@@ -236,7 +236,7 @@ export class Compactor {
     return {
       round: this.#round,
       ...(lastSuccessMs === undefined ? {} : { lastSuccessMs }),
-      ...this.#desk.status,
+      ...this.#dispatcher.status,
       deletions: this.#cleaner.reports.all,
       oldMembers: this.#deps.oldMembers?.() ?? [],
     };
@@ -323,7 +323,7 @@ export class Compactor {
           plannedAtMs: review.times.nowMs,
           listed: review.inventory.listed,
         };
-        const isDone = await this.#desk.run(work, signal);
+        const isDone = await this.#dispatcher.run(work, signal);
         if (!isDone || mergesTwins(job)) tried.add(`${tenant}/${job.key}`);
         return isDone;
       });
@@ -374,7 +374,7 @@ export class Compactor {
   }
 
   #isOurs(tenant: string, { key }: Job): boolean {
-    return this.#deps.ownership.ownsJob(tenant, key) && this.#desk.isDue(tenant, key);
+    return this.#deps.ownership.ownsJob(tenant, key) && this.#dispatcher.isDue(tenant, key);
   }
 
   async #review(tenant: string): Promise<Review> {

@@ -12,8 +12,8 @@ import type { DeletedTenants } from "../blocks/deleted-tenants.ts";
 import type { LimitsSource } from "../model/limits.ts";
 import type { Bucket } from "../objstore/bucket.ts";
 import { Compactor, type CompactorDependencies } from "./compactor.ts";
+import { type CompactionWorkers, threadWorkers } from "./jobs/compaction-workers.ts";
 import { JobRunner } from "./jobs/job-runner.ts";
-import { threadWorkshop, type Workshop } from "./jobs/workshop.ts";
 import { compactorMetrics } from "./metrics.ts";
 import { COMPACTOR_DEFAULTS, type CompactorOptions } from "./options.ts";
 import { OWNS_ALL, type Ownership } from "./ownership.ts";
@@ -44,24 +44,25 @@ export interface CompactorComponentDependencies
   /** Members that cannot read lossless copies. */
   readonly oldMembers?: () => readonly string[];
   /** Absent: threads on the machine's disk, which `files` must be then. */
-  readonly workshop?: Workshop;
+  readonly compactionWorkers?: CompactionWorkers;
   readonly memory?: ProcessMemory;
 }
 
 export class CompactorComponent {
   readonly compactor: Compactor;
   readonly #deps: CompactorComponentDependencies;
-  readonly #workshop: Workshop;
+  readonly #compactionWorkers: CompactionWorkers;
   readonly #uploads: BlockUploads;
 
   constructor(options: CompactorComponentOptions, deps: CompactorComponentDependencies) {
     const all: CompactorOptions = { ...COMPACTOR_DEFAULTS, ...options };
     const { ownership = OWNS_ALL, registry, memory } = deps;
     this.#deps = deps;
-    this.#workshop = deps.workshop ?? threadWorkshop(all.concurrency + all.uploadValidationsMax);
+    this.#compactionWorkers =
+      deps.compactionWorkers ?? threadWorkers(all.concurrency + all.uploadValidationsMax);
     // A job borrows the room for cuts, and fails if the process needs it (task-memory.ts).
     memory?.watch("compaction", () => {
-      const heldBytes = this.#workshop.heldBytes?.() ?? 0;
+      const heldBytes = this.#compactionWorkers.heldBytes?.() ?? 0;
       return heldBytes && Math.max(0, heldBytes - memory.bytesOf("cuts"));
     });
     const announce = async (tenant: string): Promise<void> => {
@@ -70,12 +71,17 @@ export class CompactorComponent {
     };
     this.#uploads = new BlockUploads(
       { directory: `${all.directory}/block-uploads`, validationsMax: all.uploadValidationsMax },
-      { ...deps, workshop: this.#workshop, metrics: uploadMetrics(registry), announce },
+      {
+        ...deps,
+        compactionWorkers: this.#compactionWorkers,
+        metrics: uploadMetrics(registry),
+        announce,
+      },
     );
     // It is emptied at the start: the directory itself may be one that others use too.
     const runner = new JobRunner(`${all.directory}/compaction-jobs`, {
       ...deps,
-      workshop: this.#workshop,
+      compactionWorkers: this.#compactionWorkers,
     });
     const metrics = compactorMetrics(registry);
     this.compactor = new Compactor(all, { ...deps, runner, metrics, ownership });
@@ -96,6 +102,6 @@ export class CompactorComponent {
   /** Also for one that was never started. */
   async stop(): Promise<void> {
     await Promise.all([this.#uploads.stop(), this.compactor.stop()]);
-    await this.#workshop.close();
+    await this.#compactionWorkers.close();
   }
 }

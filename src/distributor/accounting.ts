@@ -1,7 +1,7 @@
 /** A tenant's counters of what came in and what was not stored, with Mimir's reasons. */
 import type { RejectCode } from "../kernel/host/intake-layout.ts";
 import type { RejectedSamples, RejectReason } from "../rpc/ingester.ts";
-import type { ExtrasOutcome } from "./extras-store.ts";
+import type { ExemplarMetadataOutcome } from "./exemplars-metadata/sink.ts";
 import { addTo, type TenantCounts } from "./metrics.ts";
 import type { IntakeReport } from "./push-result.ts";
 
@@ -48,7 +48,10 @@ export function countRejected(counts: TenantCounts, rejected: readonly RejectedS
   }
 }
 
-export function countExtras(counts: TenantCounts, outcome: ExtrasOutcome): void {
+export function countExemplarsAndMetadata(
+  counts: TenantCounts,
+  outcome: ExemplarMetadataOutcome,
+): void {
   const { exemplarsWritten, metadataWritten, discarded } = outcome;
   counts.exemplarsReceived += exemplarsWritten;
   counts.metadataReceived += metadataWritten;

@@ -7,8 +7,8 @@ import type { Clock } from "../base/clock.ts";
 import { OpError } from "../base/errors.ts";
 import type { Logger } from "../base/logger.ts";
 import type { Random } from "../base/random.ts";
-import { Turns } from "../base/turns.ts";
-import type { Share } from "../base/work.ts";
+import { TimeSlicer } from "../base/time-slicer.ts";
+import type { RequestBudget } from "../base/work.ts";
 import { IntakeKernel, type IntakeLimits, type IntakeRows } from "../kernel/host/intake.ts";
 import type { IntakeFormat } from "../kernel/host/intake-layout.ts";
 import type { Limits, LimitsSource } from "../model/limits.ts";
@@ -30,7 +30,7 @@ export interface DecoderDependencies {
   readonly limits: LimitsSource;
   /** Absent: HA pairs are not deduplicated, whatever the tenants' limits say. */
   readonly ha?: HaDependencies | undefined;
-  readonly turns?: Turns;
+  readonly slicer?: TimeSlicer;
   /** Called with the size of each short-lived buffer. */
   readonly noteGarbage?: (bytes: number) => void;
 }
@@ -62,7 +62,7 @@ export class Decoder {
     });
     this.#largeBodies = new LargeBodies(
       options,
-      deps.turns ?? new Turns(deps.clock),
+      deps.slicer ?? new TimeSlicer(deps.clock),
       quickBytesMax,
     );
     this.#relabelling = new Relabelling();
@@ -90,11 +90,15 @@ export class Decoder {
       relabel: this.#relabelling.of(tenant, limits),
       format,
     });
-    const decoded = (rows: IntakeRows, batch: WriteBatch, share?: Share): Promise<PushOutcome> => {
-      const { counts, problems, rejections, extras, latestTimeMs } = rows;
+    const decoded = (
+      rows: IntakeRows,
+      batch: WriteBatch,
+      budget?: RequestBudget,
+    ): Promise<PushOutcome> => {
+      const { counts, problems, rejections, exemplarsAndMetadata, latestTimeMs } = rows;
       const ha = rows.ha && { numbers: rows.ha.numbers.slice(), pairs: rows.ha.pairs };
-      const report = { counts, problems, rejections, extras, latestTimeMs, ha };
-      return next({ tenant, format, limits, batch, report, share });
+      const report = { counts, problems, rejections, exemplarsAndMetadata, latestTimeMs, ha };
+      return next({ tenant, format, limits, batch, report, budget });
     };
     const isLarge = this.#largeBodies.includes(body, format);
     let rows = isLarge ? undefined : this.kernel.decodeIfQuick(tenant, body, forKernel);
@@ -105,11 +109,11 @@ export class Decoder {
       return this.#largeBodies.decode(
         large,
         { ...forKernel, decodedBytesMax },
-        async (own, share) => {
+        async (own, budget) => {
           if (own.kind !== "rows") return unreadable(own, format, decodedBytesMax);
           // Its kernel is not used again, so the rows need no copy. They have all their labels.
           const labelsOf = (wanted: Uint32Array): ByteColumn => selectBytes(labelsIn(own), wanted);
-          return await decoded(own, { ...own, tenant, labelsOf }, share);
+          return await decoded(own, { ...own, tenant, labelsOf }, budget);
         },
       );
     }

@@ -9,10 +9,11 @@ import { type Appender, FINAL_REFUSALS } from "../write/appender.ts";
 import { renumbered, selectRows } from "../write/batch.ts";
 import { withLaterSamples } from "../write/later-samples.ts";
 import { appendInPieces, isLarge } from "../write/pieces.ts";
-import { countExtras, countIntake, countRejected } from "./accounting.ts";
+import { countExemplarsAndMetadata, countIntake, countRejected } from "./accounting.ts";
 import { type Admission, Inflight } from "./admission.ts";
 import { Decoder, type DecoderDependencies } from "./decoder.ts";
-import type { ExtrasStore } from "./extras-store.ts";
+import { NOTHING_STORED, storeExemplarsAndMetadata } from "./exemplars-metadata/push.ts";
+import type { ExemplarMetadataSink } from "./exemplars-metadata/sink.ts";
 import { HaDedup, type Replica } from "./ha-dedup.ts";
 import { gapRows } from "./ha-tracker/gap-rows.ts";
 import type { RowGroup } from "./ha-tracker/judge-rows.ts";
@@ -26,7 +27,6 @@ import {
 } from "./metrics.ts";
 import type { DistributorOptions, InstanceLimits } from "./options.ts";
 import { hasRoomForGroups, PushBatcher } from "./push-batcher.ts";
-import { NO_EXTRAS, storeExtras } from "./push-extras.ts";
 import { PushMemory, type PushMemoryDependencies } from "./push-memory.ts";
 import { invalid, type PushOutcome, type Refuse, STORED } from "./push-outcome.ts";
 import {
@@ -52,7 +52,7 @@ export interface DistributorDependencies
   readonly ingesterLimits?: () => InstanceLimits;
   readonly appender: Appender;
   /** Absent: exemplars and metadata are counted as discarded. */
-  readonly extras?: ExtrasStore;
+  readonly exemplarsAndMetadata?: ExemplarMetadataSink;
 }
 
 export interface PushContext {
@@ -217,7 +217,7 @@ export class Distributor {
     const outcome = await ("then" in kept
       ? kept.then(store, (error: unknown) => this.#failed(error))
       : store(kept));
-    const hasMetadata = (push.report.extras?.metadata.length ?? 0) > 0;
+    const hasMetadata = (push.report.exemplarsAndMetadata?.metadata.length ?? 0) > 0;
     if (hasMetadata && outcome.status > 400) this.#decoder.kernel.resendPending(push.tenant);
     return outcome;
   }
@@ -250,14 +250,21 @@ export class Distributor {
         for (const one of group.flagged ? await this.#fillGaps(intake, found) : found)
           rejected.push(one);
       }
-      stored = { rejected, extras: NO_EXTRAS };
+      stored = { rejected, exemplarsAndMetadata: NOTHING_STORED };
       countRejected(state.counts, rejected);
       if (intake.samples > rejected.reduce((sum, { count }) => sum + count, 0)) {
         this.#tenants.noteStored(intake.tenant);
       }
-      if (intake.extras !== undefined) {
-        stored = { rejected, extras: await storeExtras(this.#deps.extras, intake, intake.extras) };
-        countExtras(state.counts, stored.extras);
+      if (intake.exemplarsAndMetadata !== undefined) {
+        stored = {
+          rejected,
+          exemplarsAndMetadata: await storeExemplarsAndMetadata(
+            this.#deps.exemplarsAndMetadata,
+            intake,
+            intake.exemplarsAndMetadata,
+          ),
+        };
+        countExemplarsAndMetadata(state.counts, stored.exemplarsAndMetadata);
       }
       outcome = outcomeOf(intake, stored);
       // A full ingester may have room later, so the sender should retry.
@@ -284,18 +291,18 @@ export class Distributor {
   }
 
   #appendGroup(intake: Intake, { kept, flagged }: RowGroup): Promise<readonly RejectedSamples[]> {
-    const { batch: whole, report, limits, share } = intake;
+    const { batch: whole, report, limits, budget } = intake;
     const appender = flagged
       ? withLaterSamples(this.#deps.appender, intake, this.#options.frameBytesMax)
       : this.#deps.appender;
     const batch = flagged ? { ...whole, ...flagged, isFailover: true } : whole;
-    if (share === undefined && !isLarge(batch, report.counts, this.#options)) {
+    if (budget === undefined && !isLarge(batch, report.counts, this.#options)) {
       if (kept === undefined) return appender.append(batch, limits);
       return appender.append(selectRows(batch, kept), limits).then((all) => renumbered(all, kept));
     }
-    const labels = (share && batch.labels) ?? batch.labelsOf(batch.tokens.map((_, row) => row));
+    const labels = (budget && batch.labels) ?? batch.labelsOf(batch.tokens.map((_, row) => row));
     const deps = { appender, clock: this.#deps.clock };
-    return appendInPieces({ batch, limits, labels, kept, share }, this.#options, deps);
+    return appendInPieces({ batch, limits, labels, kept, budget }, this.#options, deps);
   }
 
   /** Nothing counts as stored: a 5xx, so that the sender retries, unless that cannot help. */

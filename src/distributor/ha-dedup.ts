@@ -1,6 +1,6 @@
 /** The step of a push that leaves out what another replica of an HA pair delivers, with its counts and its housekeeping. */
 import type { Clock } from "../base/clock.ts";
-import { pause } from "../base/turns.ts";
+import { pause } from "../base/time-slicer.ts";
 import { HA_PAIR_REFUSED, type HaPair } from "../kernel/host/ha-pairs.ts";
 import type { IntakeKernel, IntakeRows } from "../kernel/host/intake.ts";
 import type { WritersSource } from "../rpc/writers.ts";
@@ -54,7 +54,7 @@ export class HaDedup {
 
   /** A promise only if the tenant has pairs. It rejects with an OpError if the ingesters cannot be asked. */
   keptRows(state: TenantState, push: DecodedPush): KeptRows | Promise<KeptRows> {
-    const { ha, extras } = push.report;
+    const { ha, exemplarsAndMetadata } = push.report;
     if (ha !== undefined && this.#ha !== undefined)
       return this.#deduplicate(state, push, ha, this.#ha);
     return {
@@ -63,7 +63,7 @@ export class HaDedup {
       samples: push.batch.timestampsMs.length,
       refusedSamples: 0,
       refusedHistograms: 0,
-      extras,
+      exemplarsAndMetadata,
       dedupedExemplars: 0,
       refusedExemplars: 0,
     };
@@ -78,11 +78,11 @@ export class HaDedup {
     const {
       batch,
       limits,
-      report: { extras },
+      report: { exemplarsAndMetadata },
     } = push;
     const { numbers } = ha;
     const { senders, fates } = elect(tracker, push, ha);
-    const pairFates = (extras?.exemplars ?? []).map(({ haNumber }) =>
+    const pairFates = (exemplarsAndMetadata?.exemplars ?? []).map(({ haNumber }) =>
       pairFate(tracker, push, ha, haNumber),
     );
     let ahead: HaPair | undefined;
@@ -120,7 +120,7 @@ export class HaDedup {
       state.hasTooManyPairs = true;
       addTo(counts.discardedSamples, "too_many_ha_clusters", refusedSamples);
     }
-    const exemplars = Object.groupBy(extras?.exemplars ?? [], (one, at) =>
+    const exemplars = Object.groupBy(exemplarsAndMetadata?.exemplars ?? [], (one, at) =>
       own.has(one) ? FATE.plain : (pairFates[at] ?? FATE.plain),
     );
     const refusedExemplars = exemplars[FATE.refused]?.length ?? 0;
@@ -134,7 +134,10 @@ export class HaDedup {
       samples,
       refusedSamples,
       refusedHistograms,
-      extras: extras && { ...extras, exemplars: exemplars[FATE.plain] ?? [] },
+      exemplarsAndMetadata: exemplarsAndMetadata && {
+        ...exemplarsAndMetadata,
+        exemplars: exemplars[FATE.plain] ?? [],
+      },
       refusedExemplars,
       dedupedExemplars: exemplars[FATE.duplicate]?.length ?? 0,
       elected,
@@ -200,7 +203,7 @@ function standbyExemplars(
   pairFates: readonly number[],
 ): StandbyExemplar[] {
   const senders = new Map<HaPair, StandbyExemplar["sender"]>();
-  return (report.extras?.exemplars ?? []).flatMap((exemplar, at) => {
+  return (report.exemplarsAndMetadata?.exemplars ?? []).flatMap((exemplar, at) => {
     const pair = pairs[exemplar.haNumber - 1];
     if (pair === undefined || pairFates[at] !== FATE.duplicate) return [];
     const sender = senders.get(pair) ?? {

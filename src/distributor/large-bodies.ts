@@ -3,8 +3,8 @@
  * remembers no series, so every row comes with its labels, and nothing else uses it, so the rows stay valid while they are stored.
  */
 import { QueryGate } from "../base/query-gate.ts";
-import type { Turns } from "../base/turns.ts";
-import type { Share } from "../base/work.ts";
+import type { TimeSlicer } from "../base/time-slicer.ts";
+import type { RequestBudget } from "../base/work.ts";
 import { type IntakeAnswer, IntakeKernel, type IntakeLimits } from "../kernel/host/intake.ts";
 import type { IntakeFormat } from "../kernel/host/intake-layout.ts";
 import { wholeBytesMax } from "../write/pieces.ts";
@@ -29,7 +29,7 @@ interface LargeBody {
 export class LargeBodies {
   /** A body is large beyond this, decompressed or with its symbols resolved. */
   readonly quickBytesMax: number;
-  readonly #turns: Turns;
+  readonly #slicer: TimeSlicer;
   readonly #gate = new QueryGate({
     concurrentMax: CONCURRENT_MAX,
     guestPlaces: 1,
@@ -37,9 +37,9 @@ export class LargeBodies {
     waitingMax: Infinity,
   });
 
-  constructor(options: DistributorOptions, turns: Turns, quickBytesMax: number) {
+  constructor(options: DistributorOptions, slicer: TimeSlicer, quickBytesMax: number) {
     this.quickBytesMax = Math.min(wholeBytesMax(options), quickBytesMax);
-    this.#turns = turns;
+    this.#slicer = slicer;
   }
 
   includes(body: Uint8Array, format: IntakeFormat): boolean {
@@ -58,7 +58,7 @@ export class LargeBodies {
   async decode<Result>(
     { tenant, body, seed, memoryBytes }: LargeBody,
     limits: IntakeLimits,
-    use: (answer: IntakeAnswer, share: Share) => Promise<Result>,
+    use: (answer: IntakeAnswer, budget: RequestBudget) => Promise<Result>,
   ): Promise<Result> {
     if (memoryBytes < KERNEL_BYTES) throw new AllowanceExceeded();
     const leave = await this.#gate.enter(tenant, NEVER);
@@ -69,13 +69,13 @@ export class LargeBodies {
         hashSeedLow: seed,
         hashSeedHigh: ~seed,
       });
-      const share = this.#turns.shareOf(tenant, undefined);
-      const answer = await share.run(kernel.decodeInSteps(tenant, body, limits));
+      const budget = this.#slicer.budgetFor(tenant, undefined);
+      const answer = await budget.run(kernel.decodeInSteps(tenant, body, limits));
       const samples = answer.kind === "rows" ? answer.values.length : 0;
       if (answer.kind === "out-of-memory" || SAMPLE_BYTES * samples > kernel.freeBytes) {
         throw new AllowanceExceeded();
       }
-      return await use(answer, share);
+      return await use(answer, budget);
     } finally {
       leave();
     }

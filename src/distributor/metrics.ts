@@ -362,11 +362,13 @@ export function newDeltaMetrics(
   };
 }
 
-export interface ExtrasWriterMetrics {
+export interface ExemplarMetadataWriterMetrics {
   readonly truncated: Counter;
 }
 
-export function newExtrasWriterMetrics(registry: Registry): ExtrasWriterMetrics {
+export function newExemplarMetadataWriterMetrics(
+  registry: Registry,
+): ExemplarMetadataWriterMetrics {
   const registers = [registry];
   return {
     truncated: new Counter({

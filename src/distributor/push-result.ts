@@ -1,15 +1,15 @@
 /** What a sender is told about a push that was decoded, or could not be. */
 
-import type { Share } from "../base/work.ts";
+import type { RequestBudget } from "../base/work.ts";
 import type { HaPair } from "../kernel/host/ha-pairs.ts";
 import type { IntakeRows } from "../kernel/host/intake.ts";
-import type { IntakeExtras } from "../kernel/host/intake-extras.ts";
+import type { IntakeExemplarsAndMetadata } from "../kernel/host/intake-exemplars-metadata.ts";
 import type { IntakeFailure, IntakeFormat } from "../kernel/host/intake-layout.ts";
 import type { Limits } from "../model/limits.ts";
 import type { RejectedSamples } from "../rpc/ingester.ts";
 import { decodeCanonicalLabels } from "../wire/remote-write.ts";
 import type { WriteBatch } from "../write/batch.ts";
-import type { ExtrasOutcome } from "./extras-store.ts";
+import type { ExemplarMetadataOutcome } from "./exemplars-metadata/sink.ts";
 import type { RowGroup } from "./ha-tracker/judge-rows.ts";
 import {
   expandedSizeText,
@@ -35,12 +35,15 @@ export interface DecodedPush {
   readonly batch: WriteBatch;
   readonly report: IntakeReport;
   /** Set for a large body, whose batch has all its labels: long work on it runs in time slices. */
-  readonly share: Share | undefined;
+  readonly budget: RequestBudget | undefined;
 }
 
 /** What decoding found besides the rows. */
 export interface IntakeReport
-  extends Pick<IntakeRows, "counts" | "problems" | "rejections" | "extras" | "latestTimeMs"> {
+  extends Pick<
+    IntakeRows,
+    "counts" | "problems" | "rejections" | "exemplarsAndMetadata" | "latestTimeMs"
+  > {
   readonly ha: IntakeRows["ha"];
 }
 
@@ -56,7 +59,7 @@ export interface KeptRows {
   /** The histograms among those. */
   readonly refusedHistograms: number;
   /** Without the exemplars of rows that are not kept. */
-  readonly extras: IntakeExtras | undefined;
+  readonly exemplarsAndMetadata: IntakeExemplarsAndMetadata | undefined;
   readonly dedupedExemplars: number;
   readonly refusedExemplars: number;
   /** The elected replicas that sent rows. */
@@ -75,17 +78,17 @@ export function rowText({ batch }: DecodedPush, row: number): string {
 
 export interface Stored {
   readonly rejected: readonly RejectedSamples[];
-  readonly extras: ExtrasOutcome;
+  readonly exemplarsAndMetadata: ExemplarMetadataOutcome;
 }
 
 /** Stored, deduplicated or invalid. */
-export function outcomeOf(intake: Intake, { rejected, extras }: Stored): PushOutcome {
+export function outcomeOf(intake: Intake, { rejected, exemplarsAndMetadata }: Stored): PushOutcome {
   const [problem] = intake.report.problems;
   const lostSamples =
     rejected.length > 0 ||
     problem !== undefined ||
     intake.refusedSamples + intake.refusedExemplars > 0;
-  if (!lostSamples && extras.refusals.length === 0) {
+  if (!lostSamples && exemplarsAndMetadata.refusals.length === 0) {
     return intake.kept?.length === 0 ? DEDUPLICATED : STORED;
   }
   const storedSamples = Math.max(0, intake.samples - sum(rejected, ({ count }) => count));
@@ -97,14 +100,18 @@ export function outcomeOf(intake: Intake, { rejected, extras }: Stored): PushOut
     rejected.length === 0 && problem !== undefined
       ? problemText(problem, intake.limits)
       : (full ?? ofSamples[0])?.text;
-  const sentences = [text, extras.refusals[0]?.text].flatMap((one) =>
+  const sentences = [text, exemplarsAndMetadata.refusals[0]?.text].flatMap((one) =>
     one === undefined ? [] : `${one.replace(/\.$/, "")}. `,
   );
   const message = sentences.join("") + summaryText(ofSamples, storedSamples);
-  return { ...invalid(message), refusals: [...ofSamples, ...extras.refusals], storedSamples };
+  return {
+    ...invalid(message),
+    refusals: [...ofSamples, ...exemplarsAndMetadata.refusals],
+    storedSamples,
+  };
 }
 
-export function countsOf(intake: Intake, { rejected, extras }: Stored): PushCounts {
+export function countsOf(intake: Intake, { rejected, exemplarsAndMetadata }: Stored): PushCounts {
   const { counts } = intake.report;
   const rejectedSamples = sum(rejected, ({ count }) => count);
   const accepted =
@@ -118,7 +125,8 @@ export function countsOf(intake: Intake, { rejected, extras }: Stored): PushCoun
     written: {
       samples: Math.max(0, accepted - histograms),
       histograms,
-      exemplars: extras.exemplarsWritten + counts.droppedExemplars + intake.dedupedExemplars,
+      exemplars:
+        exemplarsAndMetadata.exemplarsWritten + counts.droppedExemplars + intake.dedupedExemplars,
     },
   };
 }

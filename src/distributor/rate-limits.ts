@@ -66,8 +66,11 @@ export class RateLimits {
     retryAttempt?: string,
     freeSamples = 0,
   ): PushOutcome | undefined {
-    const { tenant, limits, samples, extras } = intake;
-    const [exemplars, metadata] = [extras?.exemplars.length ?? 0, extras?.metadata.length ?? 0];
+    const { tenant, limits, samples, exemplarsAndMetadata } = intake;
+    const [exemplars, metadata] = [
+      exemplarsAndMetadata?.exemplars.length ?? 0,
+      exemplarsAndMetadata?.metadata.length ?? 0,
+    ];
     const items = Math.max(0, samples - freeSamples) + exemplars + metadata;
     const hasRate = limits.ingestionRate >= 0;
     const nowMs = this.#deps.clock.monotonicMs();

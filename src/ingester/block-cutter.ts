@@ -15,7 +15,7 @@ import { OpError } from "../base/errors.ts";
 import type { Logger } from "../base/logger.ts";
 import type { Random } from "../base/random.ts";
 import { type SpareMemory, UNLIMITED_MEMORY } from "../base/spare-memory.ts";
-import { pause } from "../base/turns.ts";
+import { pause } from "../base/time-slicer.ts";
 import { newUlid } from "../base/ulid.ts";
 import { OUT_OF_ORDER_LABEL } from "../blocks/own-labels.ts";
 import type { LimitsSource } from "../model/limits.ts";

@@ -1,5 +1,8 @@
 import { OpError } from "../base/errors.ts";
-import type { CopiesJob, WriteCopies } from "../replication/repair/write-copies.ts";
+import type {
+  RepairedBlockJob,
+  WriteRepairedBlock,
+} from "../replication/repair/write-repaired-block.ts";
 import { transferList } from "../storage/encoded-series.ts";
 import { openWorkerPool } from "../sys/worker-pool.ts";
 import type { BlockMeta } from "../tsdb/block/block-meta.ts";
@@ -11,7 +14,7 @@ import type { CutResult } from "./cut-worker.ts";
 export interface CutThread {
   /** The columns of the cut may be empty afterwards: they move to the thread. */
   readonly writeCut: WriteCut;
-  readonly writeCopies: WriteCopies;
+  readonly writeRepairedBlock: WriteRepairedBlock;
   close(): Promise<void>;
 }
 
@@ -28,7 +31,10 @@ export function openCutThread(): CutThread {
     queueMax: QUEUE_MAX,
     idleMs: IDLE_MS,
   });
-  const run = async (job: CutJob | CopiesJob, buffers: ArrayBuffer[]): Promise<BlockMeta[]> => {
+  const run = async (
+    job: CutJob | RepairedBlockJob,
+    buffers: ArrayBuffer[],
+  ): Promise<BlockMeta[]> => {
     // Never aborted: a shutdown waits for it.
     const { signal } = new AbortController();
     const result = (await pool.run(job, buffers, signal)) as CutResult;
@@ -37,7 +43,8 @@ export function openCutThread(): CutThread {
   };
   return {
     writeCut: async (job) => (await run(job, buffersOf(job))) as CutBlockMeta[],
-    writeCopies: async (job) => (await run(job, job.sets.flatMap(transferList)))[0] as BlockMeta,
+    writeRepairedBlock: async (job) =>
+      (await run(job, job.sets.flatMap(transferList)))[0] as BlockMeta,
     close: () => pool.close(),
   };
 }

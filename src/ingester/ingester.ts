@@ -1,7 +1,7 @@
 import { every, type Timer } from "../base/clock.ts";
 import { OpError } from "../base/errors.ts";
 import type { ProcessMemory } from "../base/process-memory.ts";
-import { Turns } from "../base/turns.ts";
+import { TimeSlicer } from "../base/time-slicer.ts";
 import { ulidTimeMs } from "../base/ulid.ts";
 import { mapInSteps } from "../base/work.ts";
 import type { PeerSamples } from "../replication/peer-samples.ts";
@@ -60,7 +60,7 @@ export interface IngesterDependencies
   readonly admitPush?: (tenant: string) => Promise<unknown> | undefined;
   readonly wasFlushed?: () => boolean;
   readonly peerSamples?: PeerSamples | undefined;
-  readonly turns?: Turns;
+  readonly slicer?: TimeSlicer;
   readonly memory?: ProcessMemory;
   /** Where blocks go. Absent: they stay here for the retention period, and that is all. */
   readonly storage?: Storage;
@@ -90,7 +90,7 @@ export class Ingester implements LocalIngester {
   readonly #memory: MemoryAdmission;
   readonly #lateLog: LateLog;
   #series = 0;
-  readonly #turns: Turns;
+  readonly #slicer: TimeSlicer;
   readonly #seriesLimit: SeriesLimit;
   readonly #failover: FailoverReads;
   readonly #starts: StartCheck;
@@ -99,10 +99,10 @@ export class Ingester implements LocalIngester {
     this.#options = options;
     this.#deps = deps;
     this.#tenants = new Tenants(options, deps);
-    this.#turns = deps.turns ?? new Turns(deps.clock);
-    this.#memory = new MemoryAdmission(deps, this.#tenants, this.#turns);
+    this.#slicer = deps.slicer ?? new TimeSlicer(deps.clock);
+    this.#memory = new MemoryAdmission(deps, this.#tenants, this.#slicer);
     this.#seriesLimit = new SeriesLimit(deps);
-    this.#failover = new FailoverReads(deps.clock, this.#turns);
+    this.#failover = new FailoverReads(deps.clock, this.#slicer);
     this.#starts = new StartCheck(deps.clock, deps.peerSamples);
     this.#lateLog = new LateLog(deps.clock);
     if (deps.storage !== undefined) {
@@ -272,7 +272,7 @@ export class Ingester implements LocalIngester {
   /** What the gauges show at a scrape. */
   get gauges(): IngesterGauges {
     return {
-      heads: () => this.#turns.shareOf("", undefined).run(headGauges(this.#tenants.all())),
+      heads: () => this.#slicer.budgetFor("", undefined).run(headGauges(this.#tenants.all())),
       tenants: this.#tenants.size,
       inflightPushRequests: this.#admission.requests,
       inflightPushBytes: this.#admission.bytes,
@@ -419,7 +419,7 @@ export class Ingester implements LocalIngester {
   async select(tenant: string, request: SelectRequest): Promise<EncodedSeriesSet> {
     const open = await this.#tenantToRead(tenant);
     const set = open
-      ? await this.#turns.within(tenant, request, (own) => selectFrom(open, own))
+      ? await this.#slicer.within(tenant, request, (own) => selectFrom(open, own))
       : emptySeriesSet();
     this.#deps.metrics.queriedSeries.observe(set.seriesCount);
     return set;
@@ -428,27 +428,27 @@ export class Ingester implements LocalIngester {
   async labelNames(tenant: string, request: LabelsRequest): Promise<string[]> {
     const open = await this.#tenantToRead(tenant);
     if (open === undefined) return [];
-    return await this.#turns.within(tenant, request, (own) => labelNamesFrom(open, own));
+    return await this.#slicer.within(tenant, request, (own) => labelNamesFrom(open, own));
   }
 
   async labelValues(tenant: string, name: string, request: LabelsRequest): Promise<string[]> {
     const open = await this.#tenantToRead(tenant);
     if (open === undefined) return [];
-    return await this.#turns.within(tenant, request, (own) => labelValuesFrom(open, name, own));
+    return await this.#slicer.within(tenant, request, (own) => labelValuesFrom(open, name, own));
   }
 
   async series(tenant: string, request: SeriesRequest): Promise<EncodedSeriesSet> {
     const open = await this.#tenantToRead(tenant);
     if (open === undefined) return emptySeriesSet();
-    return await this.#turns.within(tenant, request, (own) => seriesFrom(open, own));
+    return await this.#slicer.within(tenant, request, (own) => seriesFrom(open, own));
   }
 
   async labelStatistics(tenant: string, request: LabelStatisticsRequest): Promise<LabelStatistics> {
     const open = await this.#tenantToRead(tenant);
     if (open === undefined) return NO_STATISTICS;
-    // The caller's share is for merging: it has no budget and cannot be cancelled.
-    const scan = { ...request, share: undefined };
-    return await this.#turns.within<LabelStatisticsRequest, LabelStatistics>(tenant, scan, (own) =>
+    // The caller's budget is for merging: it counts no memory and cannot be cancelled.
+    const scan = { ...request, budget: undefined };
+    return await this.#slicer.within<LabelStatisticsRequest, LabelStatistics>(tenant, scan, (own) =>
       open.head.labelStatistics(own),
     );
   }
@@ -479,7 +479,7 @@ export class Ingester implements LocalIngester {
   }
 
   #mapTenants<View>(viewOf: (tenant: Tenant) => View): Promise<View[]> {
-    return this.#turns.shareOf("", undefined).run(mapInSteps(this.#tenants.allLive(), viewOf));
+    return this.#slicer.budgetFor("", undefined).run(mapInSteps(this.#tenants.allLive(), viewOf));
   }
 
   async #tenantToRead(tenant: string): Promise<Tenant | undefined> {

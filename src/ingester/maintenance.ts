@@ -3,7 +3,7 @@ import type { Clock } from "../base/clock.ts";
 import { OpError } from "../base/errors.ts";
 import type { Logger } from "../base/logger.ts";
 import { Serial } from "../base/serial.ts";
-import { pause } from "../base/turns.ts";
+import { pause } from "../base/time-slicer.ts";
 import { ulidTimeMs } from "../base/ulid.ts";
 import type { DeletedTenants } from "../blocks/deleted-tenants.ts";
 import type { BlockMeta } from "../tsdb/block/block-meta.ts";

@@ -5,7 +5,7 @@
 import type { Clock } from "../base/clock.ts";
 import type { Logger } from "../base/logger.ts";
 import { type Holding, ProcessMemory } from "../base/process-memory.ts";
-import type { Turns } from "../base/turns.ts";
+import type { TimeSlicer } from "../base/time-slicer.ts";
 import type { Refusal } from "../kernel/host/head-kernel.ts";
 import type { RejectedSamples } from "../rpc/ingester.ts";
 import { cutRoomBytes } from "../tsdb/cut/cut-room.ts";
@@ -47,7 +47,7 @@ export class MemoryAdmission {
   readonly #deps: MemoryAdmissionDependencies;
   readonly #memory: ProcessMemory;
   readonly #tenants: Tenants;
-  readonly #turns: Turns;
+  readonly #slicer: TimeSlicer;
   readonly #accounts = new Map<string, HeadAccount>();
   readonly #cuts: Holding;
   /** Tenants whose samples wait for a cut. */
@@ -60,11 +60,11 @@ export class MemoryAdmission {
   /** What the cuts of this pass are expected to free. */
   #gainBytes = 0;
 
-  constructor(deps: MemoryAdmissionDependencies, tenants: Tenants, turns: Turns) {
+  constructor(deps: MemoryAdmissionDependencies, tenants: Tenants, slicer: TimeSlicer) {
     this.#deps = deps;
     this.#memory = deps.memory ?? new ProcessMemory();
     this.#tenants = tenants;
-    this.#turns = turns;
+    this.#slicer = slicer;
     this.#cuts = this.#memory.hold("cuts");
   }
 
@@ -192,7 +192,7 @@ export class MemoryAdmission {
     const { clock, logger, metrics } = this.#deps;
     const { name: user, head } = tenant;
     const keepSinceMs = clock.nowMs() - RESTING_MS;
-    const census = await this.#turns.shareOf(user, undefined).run(head.census(keepSinceMs));
+    const census = await this.#slicer.budgetFor(user, undefined).run(head.census(keepSinceMs));
     const { headBytes, floorBytes } = account;
     const restingBytes = headBytes * (1 - census.activeSeries / Math.max(1, head.seriesCount));
     const gains = (bytes: number, share: number): boolean =>

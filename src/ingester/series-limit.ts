@@ -7,7 +7,7 @@
  */
 
 import type { Clock } from "../base/clock.ts";
-import { pause } from "../base/turns.ts";
+import { pause } from "../base/time-slicer.ts";
 import type { LimitsSource } from "../model/limits.ts";
 import type { RingView, WriteSet } from "../ring/ring-view.ts";
 import { TOKEN_SPACE } from "../ring/token-table.ts";

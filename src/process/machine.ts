@@ -8,8 +8,8 @@ import type { Network } from "../base/network.ts";
 import type { ProcessMemory } from "../base/process-memory.ts";
 import type { Random } from "../base/random.ts";
 import type { SpareMemory } from "../base/spare-memory.ts";
-import type { Turns } from "../base/turns.ts";
-import type { Workshop } from "../compactor/jobs/workshop.ts";
+import type { TimeSlicer } from "../base/time-slicer.ts";
+import type { CompactionWorkers } from "../compactor/jobs/compaction-workers.ts";
 import type { CutThread } from "../ingester/cut-thread.ts";
 import type { Bucket } from "../objstore/bucket.ts";
 import type { CloudOptions } from "../objstore/cloud/open.ts";
@@ -35,7 +35,7 @@ export interface Machine {
   /** Absent: it is never short. */
   readonly spareMemory?: SpareMemory;
   /** The App adds these three for its modules. */
-  readonly turns?: Turns;
+  readonly slicer?: TimeSlicer;
   readonly bodyBudget?: MemoryBudget;
   readonly decodedBudget?: MemoryBudget;
   /** Told the memory that a large push has left behind. Resolves when that may be used again. */
@@ -58,7 +58,7 @@ export interface Machine {
   /** Absent: each querier starts threads of its own. */
   readonly openQueryPool?: typeof openWorkerPool;
   /** Where the compactor works; absent: threads, on the disk of the machine. */
-  readonly workshop?: Workshop;
+  readonly compactionWorkers?: CompactionWorkers;
   /** For other programs: the Prometheus beside a sidecar. */
   readonly httpClient: HttpClient & HttpByteClient;
   /** For Alertmanagers; absent: real connections. */

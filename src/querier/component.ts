@@ -3,7 +3,7 @@
 import type { Registry } from "prom-client";
 import type { Clock } from "../base/clock.ts";
 import { QueryGate } from "../base/query-gate.ts";
-import { Turns } from "../base/turns.ts";
+import { TimeSlicer } from "../base/time-slicer.ts";
 import type { LimitsSource } from "../model/limits.ts";
 import { QUERIER_DEFAULTS, type QuerierOptions } from "../query/options.ts";
 import { GUEST_PLACES, QueryQueue } from "../query/queue.ts";
@@ -30,7 +30,7 @@ export interface QuerierComponentDependencies {
   readonly limits: LimitsSource;
   readonly clock: Clock;
   readonly registry: Registry;
-  readonly turns?: Turns | undefined;
+  readonly slicer?: TimeSlicer | undefined;
   readonly openPool?: typeof openWorkerPool | undefined;
 }
 
@@ -68,7 +68,7 @@ export class QuerierComponent {
       limits: federatedLimits(limits),
       clock,
       metrics: this.#metrics,
-      turns: dependencies.turns ?? new Turns(clock),
+      slicer: dependencies.slicer ?? new TimeSlicer(clock),
     };
     this.querier = new Querier(this.#options, parts);
     this.reader = new RemoteReader(this.#options, parts);

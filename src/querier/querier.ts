@@ -10,8 +10,8 @@ import { Buffer } from "node:buffer";
 import { assert } from "../base/assert.ts";
 import type { Clock } from "../base/clock.ts";
 import { OpError } from "../base/errors.ts";
-import type { Turns } from "../base/turns.ts";
-import type { Share } from "../base/work.ts";
+import type { TimeSlicer } from "../base/time-slicer.ts";
+import type { RequestBudget } from "../base/work.ts";
 import type { Limits, LimitsSource } from "../model/limits.ts";
 import { toldNotes } from "../promql/engine/annotations.ts";
 import { isApproximateNote } from "../promql/engine/approximate.ts";
@@ -59,7 +59,7 @@ export interface QuerierDependencies {
   readonly limits: LimitsSource;
   readonly clock: Clock;
   readonly metrics: QuerierMetrics;
-  readonly turns: Turns;
+  readonly slicer: TimeSlicer;
 }
 
 const NO_SERIES = { body: Buffer.from("[]"), truncated: false };
@@ -146,7 +146,7 @@ export class Querier implements QueryService, VectorService {
     const planned = this.#plan(tenant, request, nowMs);
     if (!planned.isWithinLookback) return { samples: [], warnings: [BEYOND_LOOKBACK] };
     checkPartialQueryLength(queriedMs(planned), planned.limits);
-    const { clock, turns } = this.#deps;
+    const { clock, slicer } = this.#deps;
     const deadline = new QueryDeadline(this.#options.timeoutMs, signal, clock);
     deadline.stage = "query execution";
     // No tenant's name has a space.
@@ -160,9 +160,9 @@ export class Querier implements QueryService, VectorService {
       } = await this.#execute(caller, planned, deadline, stats);
       assert(vector !== undefined, "a typed job returns a vector");
       checkSize?.(unpackedBytes(vector), vector.values.length);
-      const share = turns.shareOf(caller.turn, deadline.signal);
+      const budget = slicer.budgetFor(caller.turn, deadline.signal);
       return {
-        samples: await share.run(unpackVector(vector)),
+        samples: await budget.run(unpackVector(vector)),
         warnings: warnings.concat(infos.filter(isApproximateNote)),
         mayLackSamples,
       };
@@ -180,15 +180,15 @@ export class Querier implements QueryService, VectorService {
     const { turn } = caller;
     const copies = { areRead: false };
     const reader = { ...caller, onCopy: () => void (copies.areRead = true) };
-    const read = async (share: Share): Promise<Evaluated> => {
-      const { sets, lacksRaw } = await this.#fetch(reader, planned, { deadline, share }, stats);
+    const read = async (budget: RequestBudget): Promise<Evaluated> => {
+      const { sets, lacksRaw } = await this.#fetch(reader, planned, { deadline, budget }, stats);
       deadline.stage = stats.stage = "expression evaluation";
       const options = { ...planned.options, lacksRaw };
       return await this.#evaluate(
         caller,
         { ...planned, options },
         sets,
-        { deadline, share },
+        { deadline, budget },
         stats,
       );
     };
@@ -200,7 +200,7 @@ export class Querier implements QueryService, VectorService {
     };
     let result: Evaluated;
     try {
-      result = await this.#deps.turns.withShare(turn, deadline, read, caller.isTyped);
+      result = await this.#deps.slicer.withBudget(turn, deadline, read, caller.isTyped);
     } catch (error) {
       if (error === DISPLACED) return await again(caller, planned);
       const code = error instanceof OpError ? error.code : "";
@@ -256,7 +256,7 @@ export class Querier implements QueryService, VectorService {
       const wanted = { ...request, seriesMax, limit: limit > 0 ? limit + 1 : 0 };
       const set = await this.#deps.queryable.series(tenant, wanted);
       const job: SeriesJob = { kind: "series", set, limit };
-      await request.share.reserve(await request.share.run(seriesJobBytes(job)));
+      await request.budget.reserve(await request.budget.run(seriesJobBytes(job)));
       deadline.stage = "expression evaluation";
       const run = this.#deps.threads.run(tenant, job, transferList(set), deadline.signal);
       return { body: (await run) as Uint8Array, truncated: limit > 0 && set.seriesCount > limit };
@@ -267,7 +267,7 @@ export class Querier implements QueryService, VectorService {
   async #fetch(
     { tenant, hidden, nowMs, checksChunks, prefersRaw, onCopy }: Caller,
     { request, plan, limits, earliestMs, options }: PlannedQuery,
-    { deadline, share }: { readonly deadline: QueryDeadline; readonly share: Share },
+    { deadline, budget }: { readonly deadline: QueryDeadline; readonly budget: RequestBudget },
     stats: QueryStats,
   ): Promise<{ sets: EncodedSeriesSet[]; lacksRaw: boolean }> {
     const { clock, queryable } = this.#deps;
@@ -295,7 +295,7 @@ export class Querier implements QueryService, VectorService {
         minTimeMs,
         limits: selectLimits(limits),
         signal,
-        share,
+        budget,
         nowMs,
         shard: request.shard,
         partial,
@@ -304,10 +304,10 @@ export class Querier implements QueryService, VectorService {
         onCopy,
         reportDigest,
       });
-      return hidden && isHidden ? await share.run(hideSamples(set, hidden.fromMs, isHidden)) : set;
+      return hidden && isHidden ? await budget.run(hideSamples(set, hidden.fromMs, isHidden)) : set;
     };
     try {
-      const sets = await deadline.race(fetchAll(selectors, select, { limits, stats, share }));
+      const sets = await deadline.race(fetchAll(selectors, select, { limits, stats, budget }));
       return { sets, lacksRaw };
     } finally {
       stats.fetchMs += clock.monotonicMs() - startMs;
@@ -318,14 +318,14 @@ export class Querier implements QueryService, VectorService {
     { tenant, turn, isTyped }: Caller,
     { request, window, limits, options }: PlannedQuery,
     sets: readonly EncodedSeriesSet[],
-    { deadline, share }: { readonly deadline: QueryDeadline; readonly share: Share },
+    { deadline, budget }: { readonly deadline: QueryDeadline; readonly budget: RequestBudget },
     stats: QueryStats,
   ): Promise<Evaluated> {
     const { clock, threads } = this.#deps;
     const startMs = clock.monotonicMs();
     const job = { ...jobFor(request, window, sets, limits, options), isTyped };
     const place = isTyped ? `${turn} ${this.#lanes.laneOf(tenant, request.query)}` : turn;
-    const within = { share, signal: deadline.signal, stop: job.limits.stop };
+    const within = { budget, signal: deadline.signal, stop: job.limits.stop };
     let cpuMs = Infinity;
     try {
       const run = threads.runWithin(place, job, { ...within, transferOf: queryJobBuffers });
@@ -378,9 +378,12 @@ export class Querier implements QueryService, VectorService {
     query: LabelsQuery,
     signal: AbortSignal,
     empty: Result,
-    read: (request: MatchRequest & { share: Share }, deadline: QueryDeadline) => Promise<Result>,
+    read: (
+      request: MatchRequest & { budget: RequestBudget },
+      deadline: QueryDeadline,
+    ) => Promise<Result>,
   ): Promise<Result & Pick<ListStatus, "warnings" | "views">> {
-    const { clock, turns } = this.#deps;
+    const { clock, slicer } = this.#deps;
     const limits = this.#deps.limits.forTenant(tenant);
     const window = labelsWindow(query, limits, clock.nowMs());
     const warnings: string[] = [];
@@ -397,8 +400,8 @@ export class Querier implements QueryService, VectorService {
       const request = { matcherSets, ...window, signal, partial, warn, reportDigest };
       const result = await untilPlaced(() => {
         warnings.length = 0;
-        return turns.withShare(tenant, deadline, (share) =>
-          deadline.race(read({ ...request, share }, deadline)),
+        return slicer.withBudget(tenant, deadline, (budget) =>
+          deadline.race(read({ ...request, budget }, deadline)),
         );
       });
       return { ...result, warnings, ...(views.size > 0 && { views: [...views] }) };

@@ -2,7 +2,7 @@
 import type { Clock } from "../base/clock.ts";
 import { retryForMemory } from "../base/retry-for-memory.ts";
 import type { StopFlag } from "../base/stop-flag.ts";
-import type { Share } from "../base/work.ts";
+import type { RequestBudget } from "../base/work.ts";
 import { openWorkerPool, type WorkerPool } from "../sys/worker-pool.ts";
 import {
   closeMemoryLine,
@@ -26,7 +26,7 @@ export interface QueryThreadsOptions {
 }
 
 interface Within<Job> {
-  readonly share: Share;
+  readonly budget: RequestBudget;
   readonly signal: AbortSignal;
   readonly stop?: StopFlag | undefined;
   readonly transferOf: (job: Job) => readonly ArrayBuffer[];
@@ -81,10 +81,10 @@ export class QueryThreads {
   runWithin<Job extends object>(
     turn: string,
     first: Job,
-    { share, signal, transferOf, stop }: Within<Job>,
+    { budget, signal, transferOf, stop }: Within<Job>,
   ): Promise<unknown> {
     let job: Job | undefined = first;
-    return retryForMemory(share, async (admit) => {
+    return retryForMemory(budget, async (admit) => {
       // The last attempt was refused memory, and then displaced before it gave its chunks back.
       if (job === undefined) throw DISPLACED;
       const sent = job;

@@ -58,10 +58,19 @@ export class QueryFrontend extends CachedLists implements QueryService {
       resolutionMaxMs: resolutionMaxMs(original.resolutionMaxMs, limits),
     };
     const nowMs = this.#deps.clock.nowMs();
-    const share = this.#deps.turns?.shareOf(tenant, undefined);
-    const memory = new ResultMemory(this.#deps.turns, tenant, signal);
+    const budget = this.#deps.slicer?.budgetFor(tenant, undefined);
+    const memory = new ResultMemory(this.#deps.slicer, tenant, signal);
     try {
-      return await this.#pipeline({ tenant, request, limits, nowMs, signal, stats, share, memory });
+      return await this.#pipeline({
+        tenant,
+        request,
+        limits,
+        nowMs,
+        signal,
+        stats,
+        budget,
+        memory,
+      });
     } finally {
       memory.close();
     }

@@ -3,21 +3,21 @@ import type { OpError } from "../base/errors.ts";
 import { freeLargeBytes } from "../base/free-bytes.ts";
 import type { MemoryAccount } from "../base/memory-budget.ts";
 import { retryForMemory } from "../base/retry-for-memory.ts";
-import type { Turns } from "../base/turns.ts";
+import type { TimeSlicer } from "../base/time-slicer.ts";
 import { finish, type Work } from "../base/work.ts";
 import type { QueryResult } from "../query/service.ts";
 
 export class ResultMemory {
-  readonly #turns: Turns | undefined;
+  readonly #slicer: TimeSlicer | undefined;
   readonly #tenant: string;
   readonly #account: MemoryAccount | undefined;
   #bodies: readonly Uint8Array[] = [];
   #lastUse: Promise<unknown> | undefined;
 
-  constructor(turns: Turns | undefined, tenant: string, signal: AbortSignal) {
-    this.#turns = turns;
+  constructor(slicer: TimeSlicer | undefined, tenant: string, signal: AbortSignal) {
+    this.#slicer = slicer;
     this.#tenant = tenant;
-    this.#account = turns?.open("splits", tenant, signal);
+    this.#account = slicer?.open("splits", tenant, signal);
   }
 
   /** See MemoryAccount. */
@@ -44,8 +44,8 @@ export class ResultMemory {
 
   /** The joined result is a response, so it is counted with those and waits for slow clients as they do. */
   async join<Result>(work: Work<Result>, signal: AbortSignal): Promise<Result> {
-    if (this.#turns === undefined) return finish(work);
-    return await this.#turns.withShare(this.#tenant, signal, (share) => share.run(work));
+    if (this.#slicer === undefined) return finish(work);
+    return await this.#slicer.withBudget(this.#tenant, signal, (budget) => budget.run(work));
   }
 
   /** Nothing reads `bodies` after `lastUse`, which may be after the query has ended. */

@@ -1,5 +1,5 @@
 /** What passes through the frontend's stages (frontend.ts has the list). */
-import type { Share } from "../base/work.ts";
+import type { RequestBudget } from "../base/work.ts";
 import type { Limits } from "../model/limits.ts";
 import type { PlannedQuery } from "../query/planned-query.ts";
 import type { QueryRequest, QueryResult } from "../query/service.ts";
@@ -16,7 +16,7 @@ export interface FrontendQuery {
   readonly signal: AbortSignal;
   readonly stats: QueryStats;
   /** Never cancelled: other queries and cache writes may wait for its work. */
-  readonly share?: Share | undefined;
+  readonly budget?: RequestBudget | undefined;
   readonly memory: ResultMemory;
   /** Set by the split stage for the cache stage, which passes each missing window on as a query of its own. */
   readonly splits?: Splits | undefined;

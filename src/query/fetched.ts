@@ -1,6 +1,6 @@
 /** Counts fetched series and chunks, and enforces their limits. */
 import { mapConcurrently } from "../base/map-concurrently.ts";
-import type { Share } from "../base/work.ts";
+import type { RequestBudget } from "../base/work.ts";
 import type { Limits } from "../model/limits.ts";
 import { chunkBytesOf } from "../storage/chunk-bytes.ts";
 import type { EncodedSeriesSet } from "../storage/encoded-series.ts";
@@ -37,11 +37,15 @@ export function checkFetched(
 export function fetchAll<Selector>(
   selectors: readonly Selector[],
   select: (selector: Selector) => Promise<EncodedSeriesSet>,
-  { limits, stats, share }: { readonly limits: Limits; stats: QueryStats; readonly share: Share },
+  {
+    limits,
+    stats,
+    budget,
+  }: { readonly limits: Limits; stats: QueryStats; readonly budget: RequestBudget },
 ): Promise<EncodedSeriesSet[]> {
   return mapConcurrently(selectors, SELECTS_IN_FLIGHT_MAX, async (selector) => {
     const set = await select(selector);
-    const sizeBytes = await share.run(chunkBytesOf(set));
+    const sizeBytes = await budget.run(chunkBytesOf(set));
     stats.fetchedSeries += set.seriesCount;
     stats.fetchedChunks += set.chunkByteLengths.length;
     stats.fetchedChunkBytes += sizeBytes;

@@ -48,7 +48,7 @@ export class ReplicaStatePublisher {
   /** Each with the announcement that its pushes wait for, while that lasts. */
   #tenants = new Map<string, Promise<void> | undefined>();
   /** Those with exemplars or metadata. */
-  readonly #withExtras = new Set<string>();
+  readonly #withExemplarsAndMetadata = new Set<string>();
   #isStarted = false;
   #quorum: PastQuorum = { ...SINGLE_REPLICA, untilMs: 0 };
   #quorumPublished: Promise<void> | undefined;
@@ -95,9 +95,9 @@ export class ReplicaStatePublisher {
   }
 
   /** A tenant can have metadata here and no series. */
-  noteExtras(tenant: string, isHeld: boolean): void {
-    if (!isHeld) return void this.#withExtras.delete(tenant);
-    this.#withExtras.add(tenant);
+  noteExemplarsAndMetadata(tenant: string, isHeld: boolean): void {
+    if (!isHeld) return void this.#withExemplarsAndMetadata.delete(tenant);
+    this.#withExemplarsAndMetadata.add(tenant);
     if (this.#isStarted && !this.#tenants.has(tenant)) this.#noteTenant(tenant);
   }
 
@@ -251,7 +251,10 @@ export class ReplicaStatePublisher {
     const blocks = await localBlocks(signal);
     if (signal?.aborted) return;
     this.#tenants = new Map(
-      [...tenants(), ...this.#withExtras].map((tenant) => [tenant, this.#tenants.get(tenant)]),
+      [...tenants(), ...this.#withExemplarsAndMetadata].map((tenant) => [
+        tenant,
+        this.#tenants.get(tenant),
+      ]),
     );
     const filter = tenantFilter(new Set(this.#tenants.keys()));
     await member.publishState({ tenantFilter: filter, localBlocks: blocks });

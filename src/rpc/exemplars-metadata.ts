@@ -1,6 +1,6 @@
 /**
  * Exemplar and metadata calls. Payloads are batches
- * (wire/extras-batch.ts).
+ * (wire/exemplar-metadata-batch.ts).
  */
 import { OpError } from "../base/errors.ts";
 import type { MatchRequest } from "../storage/queryable.ts";

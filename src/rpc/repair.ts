@@ -81,7 +81,7 @@ export interface ExemplarPage {
   readonly next?: ExemplarPageRequest | undefined;
 }
 
-/** A batch (wire/extras-batch.ts) of items that last arrived at the same time. */
+/** A batch (wire/exemplar-metadata-batch.ts) of items that last arrived at the same time. */
 export interface ExemplarRecord {
   readonly type: number;
   readonly timeMs: number;

@@ -8,7 +8,7 @@ import { errorMessage, OpError } from "../base/errors.ts";
 import { sortInSteps } from "../base/sort-in-steps.ts";
 import { compareText } from "../base/text-order.ts";
 import { type SplitUrl, secretMask, splitUrl } from "../base/url-secrets.ts";
-import { inSteps, perform, type Share, type Work } from "../base/work.ts";
+import { inSteps, perform, type RequestBudget, type Work } from "../base/work.ts";
 import { withoutOwnLabels } from "../blocks/own-labels.ts";
 import type { Labels } from "../model/labels.ts";
 import type { Matcher } from "../model/matchers.ts";
@@ -44,7 +44,7 @@ export interface PrometheusOptions {
 }
 
 interface Reader {
-  readonly share?: Share | undefined;
+  readonly budget?: RequestBudget | undefined;
   readonly signal?: AbortSignal | undefined;
 }
 
@@ -96,7 +96,7 @@ export class Prometheus implements SeriesStore {
   }
 
   async select(request: SelectRequest): Promise<EncodedSeriesSet> {
-    const { matchers, minTimeMs, maxTimeMs, limits, shard, signal, share } = request;
+    const { matchers, minTimeMs, maxTimeMs, limits, shard, signal, budget } = request;
     // Prometheus would take this matcher for satisfied by its external label.
     const isIgnored = ({ type, name, value }: Matcher): boolean =>
       type === "=" && value !== "" && this.#ignored.get(name) === value;
@@ -123,8 +123,8 @@ export class Prometheus implements SeriesStore {
     });
     const frames = decodeReadAnswerInSteps(response);
     const answer = await this.#parsed("read", response.length, frames, request);
-    const set = await perform(readSeriesSet(answer, limits, this.#ignored), share);
-    return await perform(onlyShard(set, shard), share);
+    const set = await perform(readSeriesSet(answer, limits, this.#ignored), budget);
+    return await perform(onlyShard(set, shard), budget);
   }
 
   async labelNames(request: LabelsRequest): Promise<string[]> {
@@ -150,12 +150,12 @@ export class Prometheus implements SeriesStore {
       labelSets.parse(part).map((labels) => ({ labels: sorted(labels), chunks: [] }));
     const found = await this.list(path, read, request);
     const limits = { seriesMax: request.seriesMax, chunksMax: 0, chunkBytesMax: 0 };
-    return await perform(readSeriesSet(found, limits), request.share);
+    return await perform(readSeriesSet(found, limits), request.budget);
   }
 
   async #texts(path: string, request: Reader): Promise<string[]> {
     const found = await this.list(path, (part) => texts.parse(part), request);
-    return await perform(sortedTexts(found), request.share);
+    return await perform(sortedTexts(found), request.budget);
   }
 
   /**
@@ -194,11 +194,11 @@ export class Prometheus implements SeriesStore {
     path: string,
     sizeBytes: number,
     parse: Work<Result>,
-    { share, signal }: Reader,
+    { budget, signal }: Reader,
   ): Promise<Result> {
-    await share?.reserve(PARSED_BYTES_PER_BYTE * sizeBytes);
+    await budget?.reserve(PARSED_BYTES_PER_BYTE * sizeBytes);
     // A cancelled request says nothing about Prometheus.
-    return await this.#answered(path, async () => await perform(parse, share)).catch(
+    return await this.#answered(path, async () => await perform(parse, budget)).catch(
       (error: unknown) => Promise.reject((signal?.reason ?? error) as Error),
     );
   }

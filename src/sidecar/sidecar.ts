@@ -15,7 +15,7 @@ import type { Registry } from "prom-client";
 import { type Clock, every, type Timer } from "../base/clock.ts";
 import { within } from "../base/deadline.ts";
 import { errorMessage, OpError } from "../base/errors.ts";
-import { Turns } from "../base/turns.ts";
+import { TimeSlicer } from "../base/time-slicer.ts";
 import { Shipper } from "../blocks/shipper.ts";
 import type { Bucket } from "../objstore/bucket.ts";
 import type { ExemplarMetadataReads } from "../rpc/exemplars-metadata.ts";
@@ -34,7 +34,7 @@ import { LabelHistory } from "./label-history.ts";
 import { type SidecarMetrics, sidecarMetrics } from "./metrics.ts";
 import type { SidecarOptions } from "./options.ts";
 import { Prometheus } from "./prometheus.ts";
-import { readExemplars, readMetadata } from "./prometheus-extras.ts";
+import { readExemplars, readMetadata } from "./prometheus-exemplars-metadata.ts";
 import type { RingEntry } from "./ring-entry.ts";
 import { type SourceIdDependencies, sourceIdOf } from "./source-id.ts";
 
@@ -43,7 +43,7 @@ export interface SidecarDependencies extends SourceIdDependencies {
   readonly httpClient: HttpClient & HttpByteClient;
   readonly entry: Pick<RingEntry, "publish" | "leave">;
   readonly clock: Clock;
-  readonly turns?: Turns | undefined;
+  readonly slicer?: TimeSlicer | undefined;
   readonly registry: Registry;
 }
 
@@ -77,7 +77,7 @@ export class Sidecar {
   readonly #deps: SidecarDependencies;
   readonly #metrics: SidecarMetrics;
   readonly #prometheus: Prometheus;
-  readonly #turns: Turns;
+  readonly #slicer: TimeSlicer;
   readonly #stopped = new AbortController();
   readonly #timers: Timer[] = [];
   #labelled: Labelled | undefined;
@@ -92,7 +92,7 @@ export class Sidecar {
     this.tenant = options.tenant;
     this.#options = options;
     this.#deps = deps;
-    this.#turns = deps.turns ?? new Turns(deps.clock);
+    this.#slicer = deps.slicer ?? new TimeSlicer(deps.clock);
     this.#metrics = sidecarMetrics(deps.registry);
     const prometheus = { url: options.prometheusUrl, timeoutMs: PROMETHEUS_TIMEOUT_MS };
     this.#prometheus = new Prometheus(prometheus, deps.httpClient);
@@ -119,25 +119,25 @@ export class Sidecar {
   }
 
   readonly reads: SidecarReads = (instanceId) => {
-    const turns = this.#turns;
+    const slicer = this.#slicer;
     const store = (tenant: string): SeriesStore =>
       withExternalLabels(this.#prometheus, this.#labelsFor(instanceId, tenant));
     return {
       select: (tenant, request) =>
-        turns.within(tenant, request, async (own) => await store(tenant).select(own)),
+        slicer.within(tenant, request, async (own) => await store(tenant).select(own)),
       series: (tenant, request) =>
-        turns.within(tenant, request, async (own) => await store(tenant).series(own)),
+        slicer.within(tenant, request, async (own) => await store(tenant).series(own)),
       labelNames: (tenant, request) =>
-        turns.within(tenant, request, async (own) => await store(tenant).labelNames(own)),
+        slicer.within(tenant, request, async (own) => await store(tenant).labelNames(own)),
       labelValues: (tenant, name, request) =>
-        turns.within(tenant, request, async (own) => await store(tenant).labelValues(name, own)),
+        slicer.within(tenant, request, async (own) => await store(tenant).labelValues(name, own)),
     };
   };
 
-  readonly extras = (instanceId: string): ExemplarMetadataReads => ({
+  readonly exemplarsAndMetadata = (instanceId: string): ExemplarMetadataReads => ({
     exemplars: async (tenant, request) => {
       const labels = this.#labelsFor(instanceId, tenant);
-      return await this.#turns.within(tenant, request, (own) =>
+      return await this.#slicer.within(tenant, request, (own) =>
         readExemplars(this.#prometheus, labels, own),
       );
     },

@@ -52,8 +52,8 @@ export function withExternalLabels(
       const needsEveryLabel = shard !== undefined || names.some(mayStore);
       const asked = needsEveryLabel ? withEveryLabel(unsharded) : unsharded;
       const set = await store.select({ ...asked, matchers });
-      const labelled = await perform(distinctWithLabels(set, external), request.share);
-      const own = await perform(onlyShard(labelled, shard), request.share);
+      const labelled = await perform(distinctWithLabels(set, external), request.budget);
+      const own = await perform(onlyShard(labelled, shard), request.budget);
       if (labelled.seriesCount === set.seriesCount) return own;
       return { ...own, warnings: [...(own.warnings ?? []), mergedWarning(names)] };
     },
@@ -76,7 +76,7 @@ export function withExternalLabels(
       const wanted = request.limit ?? 0;
       for (let limit = wanted; ; limit *= LIMIT_GROWTH) {
         const found = await store.series({ ...left, limit });
-        const set = await perform(distinctWithLabels(found, external), request.share);
+        const set = await perform(distinctWithLabels(found, external), request.budget);
         // Fewer series than the limit must mean that there are no more.
         if (set.seriesCount >= wanted || found.seriesCount < limit) return set;
       }

@@ -1,6 +1,6 @@
 /** How many series have which labels: what ingesters know of the series that they hold, and how several say it together. */
 import { maxOf, minOf } from "../base/arrays.ts";
-import { inSteps, type Share, type Work } from "../base/work.ts";
+import { inSteps, type RequestBudget, type Work } from "../base/work.ts";
 import type { Matcher } from "../model/matchers.ts";
 
 /** A series without a sample for so long is not active any more. */
@@ -31,7 +31,7 @@ export interface LabelStatisticsRequest {
   readonly sizeMaxBytes: number;
   readonly signal?: AbortSignal | undefined;
   /** As in SelectRequest. */
-  readonly share?: Share | undefined;
+  readonly budget?: RequestBudget | undefined;
 }
 
 export interface LabelStatistics {

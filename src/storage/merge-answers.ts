@@ -23,11 +23,11 @@ const STEP_TEXTS = 4096;
 /** The sets must all carry every label or all carry ids, unless only one has series. They are given away, unless it rejects; `lent` buffers are not freed. */
 export async function mergeSelected(
   sets: readonly EncodedSeriesSet[],
-  { limits, share }: Pick<SelectRequest, "limits" | "share">,
+  { limits, budget }: Pick<SelectRequest, "limits" | "budget">,
   reconcile?: Reconcile,
   lent?: ReadonlySet<ArrayBufferLike>,
 ): Promise<EncodedSeriesSet> {
-  return await perform(mergeWithin(sets, limits, reconcile, lent), share);
+  return await perform(mergeWithin(sets, limits, reconcile, lent), budget);
 }
 
 function* mergeWithin(
@@ -51,10 +51,10 @@ function* mergeWithin(
 /** Label names or values. Each list is sorted and has no repeats; one of them may be returned. */
 export async function mergeTexts<List extends readonly string[]>(
   lists: readonly List[],
-  { limit, share }: Pick<LabelsRequest, "limit" | "share">,
+  { limit, budget }: Pick<LabelsRequest, "limit" | "budget">,
 ): Promise<List | string[]> {
   const filled = lists.filter((list) => list.length > 0);
-  const merged = filled.length > 1 ? await perform(mergeLists(filled, limit), share) : filled[0];
+  const merged = filled.length > 1 ? await perform(mergeLists(filled, limit), budget) : filled[0];
   if (merged === undefined) return [];
   return limit > 0 && merged.length > limit ? merged.slice(0, limit) : merged;
 }
@@ -82,7 +82,7 @@ function* mergeLists(lists: readonly (readonly string[])[], limit: number): Work
 /** Series without chunks. */
 export function mergeSeries(
   sets: readonly EncodedSeriesSet[],
-  { seriesMax, share }: Pick<SeriesRequest, "seriesMax" | "share">,
+  { seriesMax, budget }: Pick<SeriesRequest, "seriesMax" | "budget">,
 ): Promise<EncodedSeriesSet> {
-  return mergeSelected(sets, { limits: { seriesMax, chunksMax: 0, chunkBytesMax: 0 }, share });
+  return mergeSelected(sets, { limits: { seriesMax, chunksMax: 0, chunkBytesMax: 0 }, budget });
 }

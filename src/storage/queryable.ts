@@ -1,4 +1,4 @@
-import type { Share } from "../base/work.ts";
+import type { RequestBudget } from "../base/work.ts";
 import type { Matcher } from "../model/matchers.ts";
 import type { EncodedSeriesSet } from "./encoded-series.ts";
 import type { SeriesShard } from "./series-shard.ts";
@@ -50,7 +50,7 @@ export interface SelectRequest {
   /** Nobody waits for the answer any more: work on it may end, and the promise reject. */
   readonly signal?: AbortSignal | undefined;
   /** Long work runs through it, in slices. It stays in this process. Absent: a component uses one of its own. */
-  readonly share?: Share | undefined;
+  readonly budget?: RequestBudget | undefined;
 }
 
 /**
@@ -112,7 +112,7 @@ export interface MatchRequest {
   readonly maxTimeMs: number;
   /** As in SelectRequest. */
   readonly signal?: AbortSignal | undefined;
-  readonly share?: Share | undefined;
+  readonly budget?: RequestBudget | undefined;
   readonly partial?: PartialAnswers | undefined;
   /** Called with what the answer may lack, for people, before the promise resolves. */
   readonly warn?: ((text: string) => void) | undefined;

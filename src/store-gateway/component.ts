@@ -5,7 +5,7 @@ import type { Clock } from "../base/clock.ts";
 import type { FileSystem } from "../base/file-system.ts";
 import type { Logger } from "../base/logger.ts";
 import type { ProcessMemory } from "../base/process-memory.ts";
-import type { Turns } from "../base/turns.ts";
+import type { TimeSlicer } from "../base/time-slicer.ts";
 import type { BlockOwners } from "../blocks/block-owners.ts";
 import type { BucketIndexes } from "../blocks/bucket-indexes.ts";
 import type { Cache } from "../cache/cache.ts";
@@ -30,7 +30,7 @@ export interface StoreGatewayComponentDependencies {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly registry: Registry;
-  readonly turns?: Turns;
+  readonly slicer?: TimeSlicer;
   readonly memory?: ProcessMemory;
 }
 

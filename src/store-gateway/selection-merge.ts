@@ -25,7 +25,7 @@ export class SelectionMerge {
 
   /** The sets have every label. The result is the caller's. */
   async merge(all: readonly EncodedSeriesSet[], request: SelectRequest): Promise<EncodedSeriesSet> {
-    const { labelsWanted, limits, share } = request;
+    const { labelsWanted, limits, budget } = request;
     const sets = all.filter(({ seriesCount }) => seriesCount > 0);
     const isCached = sets.length > 1 && sets.every((set) => this.#lent.has(set));
     if (!isCached) return await this.#mergeAnew(all, request, byMajority(request));
@@ -33,11 +33,11 @@ export class SelectionMerge {
     const key = this.#cache.keyOfMerge(sets, labelsWanted);
     const known = this.#cache.findMerged(key);
     if (known !== undefined) {
-      const bytes = await perform(chunkBytesOf(known), share);
+      const bytes = await perform(chunkBytesOf(known), budget);
       checkSelectLimits({ series: known.seriesCount, chunks: chunkCount([known]), bytes }, limits);
       const parts = sets.map(({ data }) => data);
-      await share?.reserve(parts.reduce((sum, { length }) => sum + length, sizeBytesOf(known)));
-      return await perform(copyOfSet(known, parts), share);
+      await budget?.reserve(parts.reduce((sum, { length }) => sum + length, sizeBytesOf(known)));
+      return await perform(copyOfSet(known, parts), budget);
     }
 
     // A vote depends on the request's time range.
@@ -49,7 +49,7 @@ export class SelectionMerge {
     });
     // A merge that drops no chunk has the data of its sets one after another.
     if (!hasVoted && chunkCount([merged]) === chunkCount(sets))
-      await perform(this.#cache.offerMerged(key, merged), share);
+      await perform(this.#cache.offerMerged(key, merged), budget);
     return merged;
   }
 
@@ -58,12 +58,12 @@ export class SelectionMerge {
     request: SelectRequest,
     reconcile: Reconcile,
   ): Promise<EncodedSeriesSet> {
-    const { labelsWanted, share } = request;
+    const { labelsWanted, budget } = request;
     const lent = new Set<ArrayBufferLike>([...this.#lent].flatMap((set) => transferList(set)));
     const merged = await mergeSelected(sets, request, reconcile, lent);
     const isLent = transferList(merged).some((buffer) => lent.has(buffer));
-    const own = isLent ? { ...merged, ...(await perform(copyOfSet(merged), share)) } : merged;
-    return await perform(projectLabels(own, labelsWanted), share);
+    const own = isLent ? { ...merged, ...(await perform(copyOfSet(merged), budget)) } : merged;
+    return await perform(projectLabels(own, labelsWanted), budget);
   }
 }
 

@@ -13,7 +13,7 @@ import type { Logger } from "../base/logger.ts";
 import { mapConcurrently } from "../base/map-concurrently.ts";
 import type { ProcessMemory } from "../base/process-memory.ts";
 import { QueryGate } from "../base/query-gate.ts";
-import { Turns } from "../base/turns.ts";
+import { TimeSlicer } from "../base/time-slicer.ts";
 import { perform } from "../base/work.ts";
 import type { BucketIndex } from "../blocks/bucket-index.ts";
 import type { BucketIndexes } from "../blocks/bucket-indexes.ts";
@@ -58,7 +58,7 @@ export interface StoreGatewayDependencies
   readonly clock: Clock;
   readonly logger: Logger;
   readonly registry: Registry;
-  readonly turns?: Turns;
+  readonly slicer?: TimeSlicer;
   readonly memory?: ProcessMemory;
   /** Undefined: the bucket is as near as a cache would be. */
   readonly indexCache: RangeCache | undefined;
@@ -80,7 +80,7 @@ export class StoreGateway implements StoreGatewayClient {
   readonly #options: StoreGatewayOptions;
   readonly #deps: StoreGatewayDependencies;
   readonly #metrics: StoreGatewayMetrics;
-  readonly #turns: Turns;
+  readonly #slicer: TimeSlicer;
   readonly #gate: QueryGate;
   readonly #selections: SelectionCache;
   readonly #stored: StoredBlocks;
@@ -94,7 +94,7 @@ export class StoreGateway implements StoreGatewayClient {
       blocksOnDisk: this.#stored.all.filter(({ isOnDisk }) => isOnDisk).length,
       queriesWaiting: this.#gate.waitingCount,
     }));
-    this.#turns = deps.turns ?? new Turns(deps.clock);
+    this.#slicer = deps.slicer ?? new TimeSlicer(deps.clock);
     this.#gate = new QueryGate({
       concurrentMax: options.concurrentMax,
       guestPlaces: GUEST_PLACES,
@@ -156,7 +156,7 @@ export class StoreGateway implements StoreGatewayClient {
     return await this.#answer<SelectRequest, EncodedSeriesSet>(tenant, request, {
       read: async (block, own) => {
         const set = await block.select(isMerged ? { ...withEveryLabel(own), onLent } : own);
-        if (own.hints?.checksChunks) await perform(checkChunks(set), own.share);
+        if (own.hints?.checksChunks) await perform(checkChunks(set), own.budget);
         return set;
       },
       merge: (sets, own) => (isMerged ? selections.merge(sets, own) : mergeSelected(sets, own)),
@@ -194,7 +194,7 @@ export class StoreGateway implements StoreGatewayClient {
     });
   }
 
-  #answer<Request extends Pick<SelectRequest, "signal" | "share">, Answer>(
+  #answer<Request extends Pick<SelectRequest, "signal" | "budget">, Answer>(
     tenant: string,
     request: Request & RequestedBlocks,
     how: {
@@ -202,7 +202,7 @@ export class StoreGateway implements StoreGatewayClient {
       readonly merge: (answers: readonly Answer[], request: Request) => Promise<Answer>;
     },
   ): Promise<BlocksResponse<Answer>> {
-    return this.#turns.within(tenant, request, async (own) => {
+    return this.#slicer.within(tenant, request, async (own) => {
       const read = (block: SeriesStore): Promise<Answer> => how.read(block, own);
       const { answers, ...found } = await this.#read(tenant, own, read);
       const startMs = this.#deps.clock.monotonicMs();

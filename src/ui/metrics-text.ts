@@ -3,7 +3,7 @@ import { Buffer } from "node:buffer";
 import { Readable } from "node:stream";
 import type { Registry } from "prom-client";
 import type { Clock } from "../base/clock.ts";
-import { pause, SLICE_MS } from "../base/turns.ts";
+import { pause, SLICE_MS } from "../base/time-slicer.ts";
 
 /** Label sets of a histogram, and samples of any other metric, that are formatted in one step. */
 const STEP_HISTOGRAMS = 32;

@@ -4,7 +4,7 @@ import { parseTenant } from "../http/tenancy.ts";
 import { type Labels, METRIC_NAME } from "../model/labels.ts";
 import type { LimitsSource } from "../model/limits.ts";
 import type { Matcher } from "../model/matchers.ts";
-import type { ExtrasService } from "../query/extras-service.ts";
+import type { ExemplarMetadataService } from "../query/exemplar-metadata-service.ts";
 import { parseOptions } from "../query/planning.ts";
 import type { QueryService, RemoteReadService } from "../query/service.ts";
 import type { VectorService } from "../query/vector-service.ts";
@@ -19,12 +19,12 @@ type Recorder = Pick<UsageRecorder, "record">;
 export interface ReadServices {
   readonly querier: QueryService;
   readonly reader: RemoteReadService;
-  readonly extras: ExtrasService;
+  readonly exemplarsAndMetadata: ExemplarMetadataService;
 }
 
 /** A request counts even if it then fails: somebody wants the metric. */
 export function recordedServices(
-  { querier, reader, extras }: ReadServices,
+  { querier, reader, exemplarsAndMetadata }: ReadServices,
   usage: Recorder,
   limits: LimitsSource,
 ): ReadServices {
@@ -63,12 +63,12 @@ export function recordedServices(
         return reader.read(tenant, request, signal, stats);
       },
     },
-    extras: {
+    exemplarsAndMetadata: {
       exemplars: (tenant, query) => {
         record(tenant, query.matcherSets);
-        return extras.exemplars(tenant, query);
+        return exemplarsAndMetadata.exemplars(tenant, query);
       },
-      metadata: (tenant, query) => extras.metadata(tenant, query),
+      metadata: (tenant, query) => exemplarsAndMetadata.metadata(tenant, query),
     },
   };
 }

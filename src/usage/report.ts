@@ -1,6 +1,6 @@
 /** Decides which metrics are unused. A metric is "unused" only if no read of it can be missing; otherwise it is "unknown". */
 import { errorMessage, OpError } from "../base/errors.ts";
-import { inSteps, perform, type Share, type Work } from "../base/work.ts";
+import { inSteps, perform, type RequestBudget, type Work } from "../base/work.ts";
 import { TIME_MAX_MS, TIME_MIN_MS } from "../http/time-parameter.ts";
 import { compileInSteps, compileMatcher, PatternCache } from "../model/compiled-matcher.ts";
 import { METRIC_NAME } from "../model/labels.ts";
@@ -30,7 +30,7 @@ export interface UsageRequest {
   /** Judge by the time since the last gap, even if that is short. */
   readonly ignoreGap: boolean;
   readonly signal: AbortSignal;
-  readonly share?: Share | undefined;
+  readonly budget?: RequestBudget | undefined;
 }
 
 export interface LastUse extends Use {
@@ -71,7 +71,7 @@ export async function usageReport(
   request: UsageRequest,
   { recorder, querier, rules }: UsageReportDependencies,
 ): Promise<UsageReport> {
-  const { tenant, names, unusedForMs, signal, share } = request;
+  const { tenant, names, unusedForMs, signal, budget } = request;
   const known = await recorder.known(tenant, signal);
   const { nowMs, untilMs, gap } = known;
   const doubts = [...known.doubts];
@@ -83,20 +83,20 @@ export async function usageReport(
   const uses = new Map(known.uses);
   await check("the rules", async () => {
     const found = await rules.groups(tenant, ALL_RULES, signal);
-    await perform(addRules(uses, found, tenant, nowMs), share);
+    await perform(addRules(uses, found, tenant, nowMs), budget);
     return found.warnings;
   });
 
   const counts = ({ atMs }: Use): boolean =>
     unusedForMs === undefined || atMs + PRECISION_MS >= nowMs - unusedForMs;
   const last = new Map<string, LastUse>();
-  const selectors = (await perform(splitUses(uses, last), share))
+  const selectors = (await perform(splitUses(uses, last), budget))
     .filter(counts)
     .sort((a, b) => b.atMs - a.atMs);
   const nameless = selectors.filter(isNameless);
   await check("selectors with a pattern for the name", async () => {
     const patterns = selectors.filter((use) => !isNameless(use));
-    await perform(addPatterns(last, patterns, names), share);
+    await perform(addPatterns(last, patterns, names), budget);
     return [];
   });
   await check("selectors without a metric name", async () => {
@@ -121,7 +121,7 @@ export async function usageReport(
     doubts.push("usage has not been watched for the whole period");
   }
   const unread: UsageStatus = doubts.length === 0 ? "unused" : "unknown";
-  const withFamily = await perform(lastOfFamilies(last, names), share);
+  const withFamily = await perform(lastOfFamilies(last, names), budget);
   return {
     metrics: withFamily.map((use) => ({ status: use && counts(use) ? "used" : unread, last: use })),
     nowMs,

@@ -7,7 +7,7 @@
 
 import type { Clock } from "../base/clock.ts";
 import { OpError } from "../base/errors.ts";
-import { inSteps, perform, type Share, type Work } from "../base/work.ts";
+import { inSteps, perform, type RequestBudget, type Work } from "../base/work.ts";
 import type { IntakeRows } from "../kernel/host/intake.ts";
 import type { Limits } from "../model/limits.ts";
 import type { RejectedSamples, RejectReason } from "../rpc/ingester.ts";
@@ -54,7 +54,7 @@ export interface LargeWrite {
   /** The rows to append, ascending; undefined: all. */
   readonly kept: Uint32Array | undefined;
   /** Runs the splitting in time slices. */
-  readonly share: Share | undefined;
+  readonly budget: RequestBudget | undefined;
 }
 
 interface Dependencies {
@@ -87,18 +87,18 @@ function sampleBytesOf({ startAgesMs, isFailover }: WriteBatch): number {
 
 /** As `Appender.append`. */
 export async function appendInPieces(
-  { batch, limits, labels, kept, share }: LargeWrite,
+  { batch, limits, labels, kept, budget }: LargeWrite,
   options: Options,
   deps: Dependencies,
 ): Promise<RejectedSamples[]> {
   const splitter = new Splitter(batch, labels);
-  const order = await perform(splitter.order(kept, options), share);
+  const order = await perform(splitter.order(kept, options), budget);
   const rejected = new Map<RejectReason, RejectedSamples>();
   let tooLarge: OpError | undefined;
   const tooLargeRows = new Set<number | undefined>();
   const pieces = splitter.pieces(order, options);
   // Through the share, because a piece whose samples are all refused waits for nothing else.
-  const next = async (): Promise<Piece | undefined> => await perform(nextOf(pieces), share);
+  const next = async (): Promise<Piece | undefined> => await perform(nextOf(pieces), budget);
   for (let piece = await next(); piece !== undefined; piece = await next()) {
     if (piece.numbers.length === 1 && tooLargeRows.has(piece.numbers[0])) continue;
     try {

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { OpenRequests } from "../../src/api/open-requests.ts";
 import { ResponseMemory } from "../../src/api/response-memory.ts";
 import { MemoryBudget } from "../../src/base/memory-budget.ts";
-import { Turns } from "../../src/base/turns.ts";
+import { TimeSlicer } from "../../src/base/time-slicer.ts";
 import { listJson } from "../../src/wire/list-json.ts";
 import { decodeReadRequest, encodeReadRequest } from "../../src/wire/remote-read.ts";
 import { queryFixture } from "../querier/query-fixture.ts";
@@ -62,12 +62,12 @@ test("a tenant's open requests are bounded, and leave room for the others'", () 
 
 test("lists that are written at the same time stay within the budget", async () => {
   const budget = new MemoryBudget({ limitBytes: MIB });
-  const turns = new Turns(new TestClock(), { queries: budget });
+  const slicer = new TimeSlicer(new TestClock(), { queries: budget });
   const items = Array.from({ length: 8000 }, (_, i) => `${i}`.padEnd(100));
   const evicted: string[] = [];
   for (let i = 0; i < 10; i++) {
-    const memory = new ResponseMemory(turns, "a", ({ code }) => evicted.push(code));
-    await turns.shareOf("a", undefined, memory).run(listJson(items));
+    const memory = new ResponseMemory(slicer, "a", ({ code }) => evicted.push(code));
+    await slicer.budgetFor("a", undefined, memory).run(listJson(items));
     assert.ok(budget.usedBytes > 0 && budget.usedBytes <= 2 * MIB);
   }
   assert.deepEqual(new Set(evicted), new Set(["memory-exhausted"]));

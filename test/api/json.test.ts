@@ -3,7 +3,7 @@ import { test } from "node:test";
 import fc from "fast-check";
 import { firstSeries, type JsonParts, success, withMember } from "../../src/api/json.ts";
 import { finish } from "../../src/base/work.ts";
-import { CountingShare } from "../testkit/count-steps.ts";
+import { CountingBudget } from "../testkit/count-steps.ts";
 
 const text = (parts: JsonParts): string => Buffer.concat(parts).toString();
 
@@ -54,9 +54,9 @@ test("the envelope keeps the bytes and leaves empty notes out", () => {
 test("a large result is cut in steps [slow]", async () => {
   const one = { metric: { a: '\\"{'.repeat(10_000) }, value: [1, "1"] };
   const result = Array.from({ length: 100 }, () => one);
-  const share = new CountingShare();
+  const budget = new CountingBudget();
   const json = Buffer.from(JSON.stringify({ resultType: "vector", result }));
-  const cut = (await share.run(firstSeries(json, 99))) ?? [];
+  const cut = (await budget.run(firstSeries(json, 99))) ?? [];
   assert.deepEqual(JSON.parse(text(cut)), { resultType: "vector", result: result.slice(1) });
-  assert.ok(share.steps >= 10);
+  assert.ok(budget.steps >= 10);
 });

@@ -10,7 +10,7 @@ import type { Config } from "../../src/config/config.ts";
 import { defaultConfig } from "../../src/config/defaults.ts";
 import type { HttpServer } from "../../src/http/server.ts";
 import type { Machine } from "../../src/process/machine.ts";
-import { workshopOn } from "../compactor/fixture.ts";
+import { workersOn } from "../compactor/fixture.ts";
 import { cutHere } from "../testkit/cut-here.ts";
 import { MemoryLogger } from "../testkit/loggers.ts";
 import { MemoryBucket } from "../testkit/memory-bucket.ts";
@@ -63,7 +63,7 @@ export function newApp(
       lockDirectory: async () => ({ release: async () => undefined }),
       openCutThread: () => cutHere(disk),
       openQueryPool: openReusedPool,
-      workshop: workshopOn(disk),
+      compactionWorkers: workersOn(disk),
       httpClient: { request: refused, exchange: refused },
       openS3: () => new MemoryBucket(),
       ...options.machine,

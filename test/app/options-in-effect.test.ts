@@ -7,7 +7,7 @@ import { test } from "node:test";
 import type { Config } from "../../src/config/config.ts";
 import { defaultConfig } from "../../src/config/defaults.ts";
 import { placedOptions } from "../../src/config/schema.ts";
-import { exemplar, metadata } from "../extras/fixture.ts";
+import { exemplar, metadata } from "../exemplars-metadata/fixture.ts";
 import { putBlock } from "../testkit/bucket-block.ts";
 import { MemoryBucket } from "../testkit/memory-bucket.ts";
 import { namedSeries } from "../testkit/remote-write.ts";
@@ -45,8 +45,11 @@ test("every option is read by the program, unless it says that it waits for a fe
   );
   assert.equal((await push(server, "t", now, pair)).status, 200);
   assert.equal((await push(server, "t", now - 1000)).status, 429);
-  const extras = { exemplars: [exemplar("up", now)], metadata: [metadata("up"), metadata("")] };
-  await app.parts.extrasWriter?.store("t", config.limits, extras);
+  const exemplarsAndMetadata = {
+    exemplars: [exemplar("up", now)],
+    metadata: [metadata("up"), metadata("")],
+  };
+  await app.parts.exemplarMetadataWriter?.store("t", config.limits, exemplarsAndMetadata);
   for (const path of [
     "query?query=up",
     `query_range?query=up[5m:]&start=${now / 1000}&end=${now / 1000}&step=1`,

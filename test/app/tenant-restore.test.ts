@@ -116,7 +116,7 @@ for (const [shape, ids] of Object.entries(SHAPES)) {
     for (const { app, localBlocks } of site.all) {
       assert.deepEqual(await localBlocks(), []);
       assert.equal(app.parts.ingester?.ingester.gauges.tenants, 0);
-      assert.deepEqual(app.parts.extrasStore?.tenantNames(), []);
+      assert.deepEqual(app.parts.exemplarMetadataStore?.tenantNames(), []);
     }
     assert.equal((await site.restore()).code, 1);
     await expectEverywhere(site, NOTHING);

@@ -7,7 +7,7 @@ import type { Context } from "../../src/process/context.ts";
 import { RING_VALUE } from "../../src/ring/ring-value.ts";
 import { UndiciClient } from "../../src/sys/http-client.ts";
 import { during } from "../app/app-fixture.ts";
-import { workshopOn } from "../compactor/fixture.ts";
+import { workersOn } from "../compactor/fixture.ts";
 import { cutHere } from "../testkit/cut-here.ts";
 import { MemoryLogger } from "../testkit/loggers.ts";
 import { MemoryBucket } from "../testkit/memory-bucket.ts";
@@ -52,7 +52,7 @@ export class Processes {
         httpClient: new UndiciClient(),
         lockDirectory: async () => ({ release: async () => undefined }),
         openCutThread: () => cutHere(disk),
-        workshop: workshopOn(disk),
+        compactionWorkers: workersOn(disk),
         openS3: () => new MemoryBucket(),
       },
       registry: new Registry(),

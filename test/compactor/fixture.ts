@@ -8,9 +8,9 @@ import { newUlid } from "../../src/base/ulid.ts";
 import { folderFor, isUlid } from "../../src/blocks/layout.ts";
 import { uploadBlock } from "../../src/blocks/upload-block.ts";
 import { Compactor } from "../../src/compactor/compactor.ts";
+import type { CompactionWorkers } from "../../src/compactor/jobs/compaction-workers.ts";
 import { JobRunner } from "../../src/compactor/jobs/job-runner.ts";
 import { runTask } from "../../src/compactor/jobs/task.ts";
-import type { Workshop } from "../../src/compactor/jobs/workshop.ts";
 import { compactorMetrics } from "../../src/compactor/metrics.ts";
 import { COMPACTOR_DEFAULTS, type CompactorOptions } from "../../src/compactor/options.ts";
 import { defaultConfig } from "../../src/config/defaults.ts";
@@ -41,7 +41,7 @@ export const START_MS = Date.UTC(2026, 0, 1);
 export const OPTIONS: CompactorOptions = { ...COMPACTOR_DEFAULTS, directory: "data/compactor" };
 
 /** Works in this thread, on a disk in memory. */
-export function workshopOn(files: FileSystem): Workshop {
+export function workersOn(files: FileSystem): CompactionWorkers {
   return {
     run: (task) => runTask(files, task),
     freeBytes: async () => Number.POSITIVE_INFINITY,
@@ -105,7 +105,7 @@ export class TestTenant {
       ...deps,
       files,
       random: this.#random,
-      workshop: workshopOn(files),
+      compactionWorkers: workersOn(files),
     });
     return new Compactor(this.options, {
       ...deps,

@@ -11,7 +11,7 @@ import { planOptionsOf } from "../../src/compactor/policy.ts";
 import { RESOLUTIONS_MS } from "../../src/tsdb/block/block-meta.ts";
 import { LOSSLESS_HINT } from "../../src/tsdb/block/lossless.ts";
 import { MemoryFileSystem } from "../testkit/memory-file-system.ts";
-import { OPTIONS, TENANT, type TestTenant, workshopOn } from "./fixture.ts";
+import { OPTIONS, TENANT, type TestTenant, workersOn } from "./fixture.ts";
 
 /** A 1 h copy of each day's lossless or 5 m copy that has none. */
 export function addHourCopies(tenant: TestTenant): Promise<void> {
@@ -47,7 +47,7 @@ async function addCopies(tenant: TestTenant, fromMs: number, resolutionMs: numbe
     clock,
     files,
     random: new SeededRandom(resolutionMs + metas.length),
-    workshop: { ...workshopOn(files), run: (task) => runTask(files, lossy(task as Task)) },
+    compactionWorkers: { ...workersOn(files), run: (task) => runTask(files, lossy(task as Task)) },
   });
   const policy = planOptionsOf(tenant.limits, OPTIONS, []);
   const live = metas.filter(({ ulid }) => !markedForDeletion.has(ulid));

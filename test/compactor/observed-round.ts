@@ -6,7 +6,7 @@ import { JobRunner } from "../../src/compactor/jobs/job-runner.ts";
 import { compactorMetrics } from "../../src/compactor/metrics.ts";
 import { SILENT } from "../testkit/loggers.ts";
 import { MemoryFileSystem } from "../testkit/memory-file-system.ts";
-import { DAY_MS, OPTIONS, START_MS, TENANT, type TestTenant, workshopOn } from "./fixture.ts";
+import { DAY_MS, OPTIONS, START_MS, TENANT, type TestTenant, workersOn } from "./fixture.ts";
 
 /** Three days later, one round of compaction: the messages of the jobs that failed, and the failure counters. */
 export async function observedRound(tenant: TestTenant) {
@@ -22,7 +22,7 @@ export async function observedRound(tenant: TestTenant) {
       ...deps,
       files,
       random,
-      workshop: workshopOn(files),
+      compactionWorkers: workersOn(files),
     }),
     metrics,
     awaitedIngesters: async () => [],

@@ -1,9 +1,12 @@
-/** A distributor behind its routes, whose frames and extras are recorded. */
+/** A distributor behind its routes, whose frames, exemplars and metadata are recorded. */
 import { Registry } from "prom-client";
 import { Distributor } from "../../src/distributor/distributor.ts";
-import type { ExtrasOutcome, PushedExtras } from "../../src/distributor/extras-store.ts";
+import { NOTHING_STORED } from "../../src/distributor/exemplars-metadata/push.ts";
+import type {
+  ExemplarMetadataOutcome,
+  PushedExemplarsAndMetadata,
+} from "../../src/distributor/exemplars-metadata/sink.ts";
 import { DISTRIBUTOR_DEFAULTS, type DistributorOptions } from "../../src/distributor/options.ts";
-import { NO_EXTRAS } from "../../src/distributor/push-extras.ts";
 import { registerDistributorRoutes } from "../../src/distributor/routes.ts";
 import { formatLabels } from "../../src/model/labels.ts";
 import type { PushResponse, RejectedSamples, SeriesBatch } from "../../src/rpc/ingester.ts";
@@ -28,11 +31,13 @@ export class Recording {
   readonly stored: Record<string, MixedSample[]> = {};
   startTimes = 0;
   readonly frameSizes: number[] = [];
-  readonly extras: PushedExtras[] = [];
+  readonly exemplarsAndMetadata: PushedExemplarsAndMetadata[] = [];
   rejected: RejectedSamples[] = [];
   failure: Error | undefined;
-  extrasOutcome = ({ exemplars }: PushedExtras): ExtrasOutcome => ({
-    ...NO_EXTRAS,
+  exemplarMetadataOutcome = ({
+    exemplars,
+  }: PushedExemplarsAndMetadata): ExemplarMetadataOutcome => ({
+    ...NOTHING_STORED,
     exemplarsWritten: exemplars.length,
   });
   readonly #names = new Map<string, string>();
@@ -56,10 +61,10 @@ export class Recording {
         metrics: newAppenderMetrics(registry),
         remoteTimeoutMs: 1000,
       }),
-      extras: {
-        store: async (_tenant, _limits, extras) => {
-          this.extras.push(extras);
-          return this.extrasOutcome(extras);
+      exemplarsAndMetadata: {
+        store: async (_tenant, _limits, exemplarsAndMetadata) => {
+          this.exemplarsAndMetadata.push(exemplarsAndMetadata);
+          return this.exemplarMetadataOutcome(exemplarsAndMetadata);
         },
       },
     });

@@ -2,12 +2,12 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Registry } from "prom-client";
 import { OpError } from "../../src/base/errors.ts";
-import { Turns } from "../../src/base/turns.ts";
+import { TimeSlicer } from "../../src/base/time-slicer.ts";
 import { Distributor } from "../../src/distributor/distributor.ts";
+import { NOTHING_STORED } from "../../src/distributor/exemplars-metadata/push.ts";
 import { DISTRIBUTOR_DEFAULTS } from "../../src/distributor/options.ts";
-import { NO_EXTRAS } from "../../src/distributor/push-extras.ts";
 import { alive, grow, viewOf } from "../ring/fixture.ts";
-import { CountingShare } from "../testkit/count-steps.ts";
+import { CountingBudget } from "../testkit/count-steps.ts";
 import { histogram } from "../testkit/histograms.ts";
 import { compress } from "../testkit/remote-write.ts";
 import {
@@ -63,7 +63,7 @@ test("the headers say what was accepted, on success and on every kind of error",
   await check(Buffer.alloc(5001), 400, "0,0,0");
   await check(body, 415, "0,0,0", { "content-encoding": "zstd" });
   await check(body, 400, "0,0,0", { "x-scope-orgid": ".." });
-  recording.extrasOutcome = () => {
+  recording.exemplarMetadataOutcome = () => {
     throw new OpError("unavailable", "no ingester takes exemplars");
   };
   await check(body, 503, "2,1,0");
@@ -78,7 +78,7 @@ test("what HA deduplication and relabelling drop is accepted; a cluster too many
   const recording = new Recording();
   const push = async (...all: SentSeries[]) => {
     const { status, written } = await recording.post("2.0", bodyV2(...all));
-    return [status, written, recording.extras.splice(0)[0]?.exemplars.length];
+    return [status, written, recording.exemplarsAndMetadata.splice(0)[0]?.exemplars.length];
   };
   const of = (cluster: string, replica: string) => mixed({ cluster, __replica__: replica });
   recording.base.setLimits({ haMaxClusters: 1 });
@@ -98,9 +98,9 @@ test("a standby's exemplars in a push of their own are stored if only it has the
   await recording.post("2.0", bodyV2(...of("a", "both")));
   await recording.post("2.0", bodyV2(...of("b", "both"), ...of("b", "own")));
   const storedOf = async (job: string) => {
-    recording.extras.length = 0;
+    recording.exemplarsAndMetadata.length = 0;
     await recording.post("2.0", bodyV2(of("b", job)[2]!));
-    return recording.extras[0]?.exemplars.length ?? 0;
+    return recording.exemplarsAndMetadata[0]?.exemplars.length ?? 0;
   };
   assert.equal(await storedOf("own"), 2);
   assert.equal(await storedOf("new"), 2);
@@ -167,7 +167,7 @@ test("a body that cannot be read as a whole gets a 400 with the cause", async ()
 
 test("refusals of the store of exemplars join the response, after the samples are stored", async () => {
   const recording = new Recording();
-  recording.extrasOutcome = () => {
+  recording.exemplarMetadataOutcome = () => {
     assert.ok("h" in recording.stored);
     const refusal = {
       id: "exemplar-labels-missing",
@@ -176,7 +176,7 @@ test("refusals of the store of exemplars join the response, after the samples ar
       example: "h",
     } as const;
     const discarded = [{ kind: "exemplars", reason: "exemplar_labels_missing", count: 1 }] as const;
-    return { ...NO_EXTRAS, exemplarsWritten: 2, refusals: [refusal], discarded };
+    return { ...NOTHING_STORED, exemplarsWritten: 2, refusals: [refusal], discarded };
   };
   const answer = await recording.post("2.0", bodyV2(...mixed()));
   assert.deepEqual(answer, {
@@ -196,7 +196,7 @@ test("the retry of a failed push brings its metadata again", async () => {
   recording.failure = undefined;
   for (let i = 0; i < 2; i++) assert.equal((await recording.post("2.0", body)).status, 204);
   assert.deepEqual(
-    recording.extras.map((one) => one.metadata.length),
+    recording.exemplarsAndMetadata.map((one) => one.metadata.length),
     [1],
   );
 });
@@ -235,23 +235,23 @@ test("a small body with many exemplars is read in steps, and loses none [slow]",
   const count = 10_000;
   const { dependencies, setLimits, clock } = newFixture();
   setLimits({ ingestionBurstSize: 10 * count });
-  const [turns, share] = [new Turns(clock), new CountingShare()];
-  t.mock.method(turns, "shareOf", () => share);
+  const [slicer, budget] = [new TimeSlicer(clock), new CountingBudget()];
+  t.mock.method(slicer, "budgetFor", () => budget);
   let stored = 0;
   const distributor = new Distributor(DISTRIBUTOR_DEFAULTS, {
     ...dependencies,
     registry: new Registry(),
-    turns,
+    slicer,
     appender: {
       append: async (rows) => {
         stored += rows.timestampsMs.length;
         return [];
       },
     },
-    extras: {
+    exemplarsAndMetadata: {
       store: async (_tenant, _limits, { exemplars }) => {
         stored += exemplars.length;
-        return NO_EXTRAS;
+        return NOTHING_STORED;
       },
     },
   });
@@ -260,5 +260,5 @@ test("a small body with many exemplars is read in steps, and loses none [slow]",
   );
   assert.equal((await distributor.push("t", body, { format: "2.0" })).status, 200);
   assert.equal(stored, 2 * count);
-  assert.ok(share.steps > 20, String(share.steps));
+  assert.ok(budget.steps > 20, String(budget.steps));
 });

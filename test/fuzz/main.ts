@@ -4,7 +4,7 @@
  */
 import { randomInt } from "node:crypto";
 import { inspect, parseArgs } from "node:util";
-import { ExtrasTarget } from "./extras-target.ts";
+import { ExemplarMetadataTarget } from "./exemplar-metadata-target.ts";
 import { GossipTarget } from "./gossip-target.ts";
 import {
   HistogramChunkTarget,
@@ -33,7 +33,7 @@ const TARGETS: Readonly<Record<string, new (seed: number) => FuzzTarget>> = {
   "histogram-chunk": HistogramChunkTarget,
   "histogram-message": HistogramMessageTarget,
   "histogram-wal": HistogramWalTarget,
-  extras: ExtrasTarget,
+  "exemplars-metadata": ExemplarMetadataTarget,
   template: TemplateTarget,
 };
 const SLOW = ["gossip", "otlp", "histogram-wal", "template"];

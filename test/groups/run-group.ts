@@ -17,7 +17,7 @@ const GROUPS = {
   blocks: ["blocks", "compactor", "lifecycle", "objstore", "store-gateway"],
   // Needs Chromium, so `npm run test:e2e` runs these files.
   browser: ["ui-browser"],
-  ingest: ["distributor", "extras", "ingester", "kernel", "tsdb", "wire", "write"],
+  ingest: ["distributor", "exemplars-metadata", "ingester", "kernel", "tsdb", "wire", "write"],
   query: ["api", "cache", "promql", "querier", "query", "query-frontend", "storage"],
   ruler: ["ruler"],
   // These spawn processes and force collections, which is slow with the heap that other tests leave.

@@ -48,7 +48,7 @@ export interface FixtureOptions {
       | "writeCut"
       | "seriesMax"
       | "ring"
-      | "turns"
+      | "slicer"
       | "memory"
       | "onDataLoss"
       | "publishDropped"

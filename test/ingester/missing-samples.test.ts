@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
 import { MissingSamples } from "../../src/replication/repair/missing-samples.ts";
-import { writeCopies } from "../../src/replication/repair/write-copies.ts";
+import { writeRepairedBlock } from "../../src/replication/repair/write-repaired-block.ts";
 import { openLocalBlock } from "../../src/tsdb/block/local-block.ts";
 import { chunksOf } from "../../src/tsdb/block/series-chunks.ts";
 import { MemoryFileSystem } from "../testkit/memory-file-system.ts";
@@ -35,7 +35,7 @@ test("repair stores exactly the floats and histograms that two peers have and th
       assert.equal(sets.length === 0, expected.length === 0);
       if (sets.length === 0) return;
       const disk = new MemoryFileSystem();
-      await writeCopies({ sets, isClipped: false, ulid: ULID, directory: "block" }, disk);
+      await writeRepairedBlock({ sets, isClipped: false, ulid: ULID, directory: "block" }, disk);
       const [set] = await Array.fromAsync((await openLocalBlock(disk, "block")).block.batches());
       assert.deepEqual(meanings(storedSamples(set)), meanings(expected));
     }),
@@ -48,7 +48,7 @@ test("repair copies the value that most peers have", async () => {
     seriesSet([{ labels: { a: "b" }, chunks: mixedChunks([[10, value]]) }]),
   );
   const disk = new MemoryFileSystem();
-  await writeCopies({ sets, isClipped: false, ulid: ULID, directory: "block" }, disk);
+  await writeRepairedBlock({ sets, isClipped: false, ulid: ULID, directory: "block" }, disk);
   const [set] = await Array.fromAsync((await openLocalBlock(disk, "block")).block.batches());
   assert.deepEqual(storedSamples(set), [[10, 5]]);
 });

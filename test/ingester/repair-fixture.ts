@@ -154,9 +154,9 @@ export class RepairCluster {
       ...{ local, exemplars, files, clock, limits, bucket, deletedTenants, metrics, ring },
       random: new SeededRandom(1000 + seed),
       logger: fixture.logger,
-      writeCopies: async (job) => {
+      writeRepairedBlock: async (job) => {
         await this.onWrite();
-        return await cutHere(files).writeCopies(job);
+        return await cutHere(files).writeRepairedBlock(job);
       },
       shardSizes: () => String(shardSize()),
       member: this.member(id),

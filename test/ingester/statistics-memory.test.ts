@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { MemoryBudget } from "../../src/base/memory-budget.ts";
-import { Turns } from "../../src/base/turns.ts";
+import { TimeSlicer } from "../../src/base/time-slicer.ts";
 import { settle, TestClock } from "../testkit/test-clock.ts";
 import { IngesterFixture } from "./ingester-fixture.ts";
 
@@ -11,8 +11,8 @@ const VALUES = 10_000;
 test("label statistics wait for the budget and can be cancelled, also with a caller's share", async () => {
   const clock = new TestClock();
   const peers = new MemoryBudget({ limitBytes: 64 * MIB });
-  const turns = new Turns(clock, { peers });
-  const fixture = await IngesterFixture.start({ clock, deps: { turns } });
+  const slicer = new TimeSlicer(clock, { peers });
+  const fixture = await IngesterFixture.start({ clock, deps: { slicer } });
   await fixture.push(
     "t",
     Array.from({ length: VALUES }, (_, i) => ({
@@ -27,7 +27,7 @@ test("label statistics wait for the budget and can be cancelled, also with a cal
     fixture.ingester.labelStatistics("t", {
       ...{ matchers: [], names: ["pod"], valuesMax: 0, sizeMaxBytes: 0 },
       signal,
-      share: turns.shareOf("t", undefined),
+      budget: slicer.budgetFor("t", undefined),
     }),
   );
   await settle();

@@ -52,7 +52,7 @@ function plain(rows: IntakeRows) {
       id: hex(rows.ids.subarray(16 * row, 16 * row + 16)),
       samples: samples.slice(rows.sampleOffsets[row], rows.sampleOffsets[row + 1]),
     })),
-    exemplars: (rows.extras?.exemplars ?? []).map((one) => ({
+    exemplars: (rows.exemplarsAndMetadata?.exemplars ?? []).map((one) => ({
       id: hex(one.seriesId),
       series: hex(one.seriesLabels),
       labels: one.labels.map(({ name, value }) => [name, value]),
@@ -102,7 +102,7 @@ test("either version gives what protobufjs encoded, for new and for known series
       for (const [at, [body, limits]] of bodies.entries()) {
         const rows = rowsOf(kernel.decode("t", body, limits));
         assert.deepEqual(plain(rows), expected);
-        const found = (rows.extras?.metadata ?? []).map((one) =>
+        const found = (rows.exemplarsAndMetadata?.metadata ?? []).map((one) =>
           JSON.stringify(Object.values(one)),
         );
         assert.deepEqual(found, [...metadata]);
@@ -166,7 +166,7 @@ test("metadata of 2.0 names the family, and is handed over once a minute for eac
     series("c_count", 1),
   ];
   const families = (tenant: string, minute: number, body = bodyV2(...all)) =>
-    rowsOf(kernel.decode(tenant, body, { ...V2, minute })).extras?.metadata.map(
+    rowsOf(kernel.decode(tenant, body, { ...V2, minute })).exemplarsAndMetadata?.metadata.map(
       (one) => one.metricFamily,
     );
   assert.deepEqual(families("t", 1), ["h", "s", "c_count"]);
@@ -208,10 +208,12 @@ test("exemplars beyond a request's budget are counted, and its samples are kept"
     { labels: { __name__: "m" }, samples: [[NOW, 1]], exemplars: Array(18).fill(exemplar) },
   ]);
   const limits = { ...V1, decodedBytesMax: 1 << 25, format: "1.0-uncompressed" } as const;
-  const { extras, seriesCount } = rowsOf(newKernel().decode("t", body, limits));
+  const { exemplarsAndMetadata, seriesCount } = rowsOf(newKernel().decode("t", body, limits));
   assert.equal(seriesCount, 1);
-  assert.equal(extras?.exemplars.length, 15);
-  assert.deepEqual(extras.skipped, [{ kind: "exemplars", cause: "too-many", count: 3 }]);
+  assert.equal(exemplarsAndMetadata?.exemplars.length, 15);
+  assert.deepEqual(exemplarsAndMetadata.skipped, [
+    { kind: "exemplars", cause: "too-many", count: 3 },
+  ]);
 });
 
 test("a histogram over the bucket limit gets the highest resolution that fits", () => {

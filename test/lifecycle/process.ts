@@ -19,7 +19,7 @@ import { defaultConfig } from "../../src/config/defaults.ts";
 import { HttpServer } from "../../src/http/server.ts";
 import type { Machine } from "../../src/process/machine.ts";
 import { xxhashLoaded } from "../../src/promql/engine/xxhash64.ts";
-import { workshopOn } from "../compactor/fixture.ts";
+import { workersOn } from "../compactor/fixture.ts";
 import { cutHere } from "../testkit/cut-here.ts";
 import type { MemoryFileSystem } from "../testkit/memory-file-system.ts";
 import { SimNetwork } from "../testkit/sim-network.ts";
@@ -169,7 +169,7 @@ export class Process {
       hostName: role,
       lockDirectory: async () => ({ release: async () => undefined }),
       openCutThread: () => cutHere(disk),
-      workshop: workshopOn(disk),
+      compactionWorkers: workersOn(disk),
       httpClient: { request: refuse, exchange: refuse },
       openS3: () => connection,
     };

@@ -75,7 +75,7 @@ export function serveQueryApi(
     overview: newOverview(http.clock),
     indexes: NO_BLOCKS,
     statistics: WITHOUT_INGESTERS,
-    extras: {
+    exemplarsAndMetadata: {
       exemplars: async () => ({ items: [], warnings: [] }),
       metadata: async () => ({ items: [], warnings: [] }),
     },

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Registry } from "prom-client";
 import { MemoryBudget } from "../../src/base/memory-budget.ts";
-import { Turns } from "../../src/base/turns.ts";
+import { TimeSlicer } from "../../src/base/time-slicer.ts";
 import { defaultConfig } from "../../src/config/defaults.ts";
 import { QuerierComponent } from "../../src/querier/component.ts";
 import { newQueryStats } from "../../src/query/stats.ts";
@@ -36,7 +36,7 @@ function open(limitBytes: number) {
     {
       sources: [new MemoryQueryable({ t: stored })],
       limits: { forTenant: () => defaultConfig().limits, version: 1 },
-      turns: new Turns(clock, { queries: budget }),
+      slicer: new TimeSlicer(clock, { queries: budget }),
       clock,
       registry: new Registry(),
     },

@@ -1,6 +1,6 @@
 /** A querier over series in memory, and a frontend before it: whatever one answers, the other must. */
 import { Registry } from "prom-client";
-import type { Turns } from "../../src/base/turns.ts";
+import type { TimeSlicer } from "../../src/base/time-slicer.ts";
 import type { BucketIndex } from "../../src/blocks/bucket-index.ts";
 import type { Cache } from "../../src/cache/cache.ts";
 import { MemoryCache } from "../../src/cache/memory-cache.ts";
@@ -47,7 +47,7 @@ export interface FrontendFixtureOptions {
   /** Absent: in memory. */
   readonly cache?: Cache;
   readonly threads?: number;
-  readonly turns?: Turns;
+  readonly slicer?: TimeSlicer;
   /** Whose index says how many series a query reads; absent: one without any. */
   readonly indexed?: IngesterClient;
 }
@@ -59,7 +59,7 @@ export function frontendFixture(
     splitIntervalMs,
     cache = new MemoryCache({ sizeMaxBytes: 2 ** 28 }, clock),
     threads = 1,
-    turns,
+    slicer,
     indexed = new MemoryIngester(),
   }: FrontendFixtureOptions,
 ): FrontendFixture {
@@ -71,7 +71,7 @@ export function frontendFixture(
       sources: [ingesters],
       limits,
       clock,
-      turns,
+      slicer,
       registry: new Registry(),
       openPool: openReusedPool,
     },
@@ -99,7 +99,7 @@ export function frontendFixture(
     estimates: new QueryEstimates({ statistics, indexes, clock }),
     limits,
     clock,
-    turns,
+    slicer,
     cache: { results, lists: cache, invalidation, metrics: frontendCacheMetrics(registry) },
   };
   const frontendWith: FrontendFixture["frontendWith"] = ({ splitIntervalMs, seriesPerShard }) =>

@@ -6,7 +6,7 @@ import { compareLabels } from "../../src/model/labels.ts";
 import { LabelTable } from "../../src/promql/engine/label-table.ts";
 import { resultJson } from "../../src/promql/engine/result-json.ts";
 import * as inSteps from "../../src/query-frontend/split/matrix-text.ts";
-import { CountingShare } from "../testkit/count-steps.ts";
+import { CountingBudget } from "../testkit/count-steps.ts";
 import { labelsOf } from "../testkit/memory-queryable.ts";
 
 const atOnce =
@@ -163,7 +163,7 @@ test("a few long series are read and written in steps too [slow]", async () => {
   const values = Array.from({ length: 11_000 }, (_, at) => [at, "0.12345678901234567"]);
   const result = Array.from({ length: 40 }, (_, i) => ({ metric: { i: String(i) }, values }));
   const json = Buffer.from(JSON.stringify({ resultType: "matrix", result }));
-  const [reading, writing] = [new CountingShare(), new CountingShare()];
+  const [reading, writing] = [new CountingBudget(), new CountingBudget()];
   assert.ok(
     json.equals(
       await writing.run(inSteps.writeMatrix(await reading.run(inSteps.readMatrix(json)))),

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { MemoryBudget } from "../../src/base/memory-budget.ts";
-import { Turns } from "../../src/base/turns.ts";
+import { TimeSlicer } from "../../src/base/time-slicer.ts";
 import { MemoryIngester } from "../testkit/memory-ingester.ts";
 import { testSeries } from "../testkit/memory-queryable.ts";
 import { settle, TestClock } from "../testkit/test-clock.ts";
@@ -23,8 +23,8 @@ function open(splitsBytes: number, queriesBytes = 64 * MIB) {
   const clock = new TestClock(NOW_MS);
   const splits = new MemoryBudget({ limitBytes: splitsBytes });
   const queries = new MemoryBudget({ limitBytes: queriesBytes });
-  const turns = new Turns(clock, { splits, queries });
-  const options = { clock, turns, splitIntervalMs: HOUR_MS };
+  const slicer = new TimeSlicer(clock, { splits, queries });
+  const options = { clock, slicer, splitIntervalMs: HOUR_MS };
   return { ...frontendFixture(new MemoryIngester({ t }), options), splits, queries };
 }
 

@@ -1,7 +1,7 @@
 /** A gap ends at a time of its member's clock, and a query is timed by another. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { lossWarnings } from "../../src/querier/sources/extras/from-ingesters.ts";
+import { lossWarnings } from "../../src/querier/sources/exemplars-metadata/from-ingesters.ts";
 import { completeSinceMs } from "../../src/querier/sources/ingesters/complete-since.ts";
 import { judgeRecords } from "../../src/replication/absent-disks.ts";
 import { incompleteness, planReads } from "../../src/replication/completeness.ts";
@@ -186,11 +186,11 @@ test("the tenant filter has the tenants with only metadata, also after a refresh
   });
   const held = () =>
     ["replayed", "pushed"].filter((one) => REPLICA_RULES.mayHoldTenant(member.instance, one));
-  publisher.noteExtras("replayed", true);
+  publisher.noteExemplarsAndMetadata("replayed", true);
   await publisher.start();
-  publisher.noteExtras("pushed", true);
+  publisher.noteExemplarsAndMetadata("pushed", true);
   assert.deepEqual(held(), ["replayed", "pushed"]);
-  publisher.noteExtras("replayed", false);
+  publisher.noteExemplarsAndMetadata("replayed", false);
   await clock.advance(HOUR_MS / 6);
   publisher.stop();
   assert.deepEqual(held(), ["pushed"]);

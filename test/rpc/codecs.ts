@@ -40,7 +40,7 @@ export function sentResponse<Result, Args>(
   return responseOf(Buffer.from(sent.bytes), sent.preamble);
 }
 
-/** For decoders that finish at once without a share. */
+/** For decoders that finish at once without a budget. */
 export function decoded<Result, Args>(
   { response: codec }: { response: ResponseCodec<Result, Args> },
   response: BytesResponse,
@@ -56,12 +56,12 @@ export async function decodedInSteps<Result, Args>(
   args?: NoInfer<Args>,
 ) {
   let steps = 0;
-  const share = {
+  const budget = {
     reserve: () => undefined,
     run: async <Value>(work: Iterator<unknown, Value>) => {
       for (let step = work.next(); ; step = work.next(), steps++) if (step.done) return step.value;
     },
   };
-  const result = await codec.decode(response, share, args as Args);
+  const result = await codec.decode(response, budget, args as Args);
   return { result, steps };
 }

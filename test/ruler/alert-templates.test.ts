@@ -86,14 +86,14 @@ test("labels beyond the limit fail the rule, and fire no alert under other label
 test("a tenant's rules with long expansions rest together, and another's do not wait for them", async () => {
   const clock = new TestClock();
   const startMs = clock.monotonicMs();
-  const turns: string[] = [];
+  const slicer: string[] = [];
   const work = async (tenant: string): Promise<void> => {
     for (let turn = 0; turn < 2; turn++) {
-      turns.push(`${tenant}@${clock.monotonicMs() - startMs}`);
+      slicer.push(`${tenant}@${clock.monotonicMs() - startMs}`);
       await rest({ clock, tenant, signal: new AbortController().signal }, 100);
     }
   };
   for (const tenant of "ttu") void work(tenant);
   await clock.advance(1000);
-  assert.deepEqual(turns, ["t@0", "t@0", "u@0", "u@100", "t@200", "t@300"]);
+  assert.deepEqual(slicer, ["t@0", "t@0", "u@0", "u@100", "t@200", "t@300"]);
 });

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Prometheus } from "../../src/sidecar/prometheus.ts";
 import { encodeReadFrame, READ_CONTENT_TYPE } from "../../src/wire/remote-read.ts";
-import { CountingShare } from "../testkit/count-steps.ts";
+import { CountingBudget } from "../testkit/count-steps.ts";
 import { labelSetsOf, labelsOf } from "../testkit/memory-queryable.ts";
 
 const COUNT = 20_000;
@@ -32,23 +32,23 @@ test("chunks [slow]", async () => {
     const chunk = { minTimeMs: i, maxTimeMs: i, encoding: 1, data: Uint8Array.of(i, 1) };
     return encodeReadFrame({ labels: labelsOf(labels), chunks: [chunk] }, 0);
   });
-  const share = new CountingShare();
+  const budget = new CountingBudget();
   const limits = { seriesMax: 0, chunksMax: 0, chunkBytesMax: 0 };
-  const request = { ...TIMES, matchers: [], limits, share };
+  const request = { ...TIMES, matchers: [], limits, budget };
   const set = await responding(Buffer.concat(frames)).select(request);
   assert.deepEqual(labelSetsOf(set), SERIES.map(labelsOf));
   assert.deepEqual([...set.chunkMinTimesMs], [...SERIES.keys()]);
   assert.deepEqual(set.data, Uint8Array.from(SERIES.flatMap((_, i) => [i, 1])));
-  assert.ok(share.steps > STEPS_MIN);
+  assert.ok(budget.steps > STEPS_MIN);
 });
 
 test("series and label values; JSON in another layout is read whole [slow]", async () => {
   for (const indent of [0, 1]) {
-    const [one, other] = [new CountingShare(), new CountingShare()];
-    const set = await responding(success(SERIES, indent)).series({ ...ALL, share: one });
+    const [one, other] = [new CountingBudget(), new CountingBudget()];
+    const set = await responding(success(SERIES, indent)).series({ ...ALL, budget: one });
     assert.deepEqual(labelSetsOf(set), SERIES.map(labelsOf));
     const unsorted = responding(success([...VALUES.toReversed(), VALUES[0]], indent));
-    assert.deepEqual(await unsorted.labelValues("a", { ...ALL, share: other }), VALUES);
+    assert.deepEqual(await unsorted.labelValues("a", { ...ALL, budget: other }), VALUES);
     assert.ok(one.steps > STEPS_MIN && other.steps > STEPS_MIN);
   }
   assert.deepEqual(await responding(success(null)).labelNames(ALL), []);

@@ -14,7 +14,7 @@ import {
   type ConfirmationDependencies,
 } from "../../src/replication/deletion-confirmations.ts";
 import type { Queryable } from "../../src/storage/queryable.ts";
-import { OPTIONS, workshopOn } from "../compactor/fixture.ts";
+import { OPTIONS, workersOn } from "../compactor/fixture.ts";
 import type { Endpoint, SimRpc } from "./sim-rpc.ts";
 
 export const INDEX_REFRESH_MS = 1_000;
@@ -45,7 +45,7 @@ export function simCompactor(
   };
   const limits = { forTenant: () => config.limits };
   const files = machine.fileSystem;
-  const deps = { ...machine, bucket, limits, files, workshop: workshopOn(files) };
+  const deps = { ...machine, bucket, limits, files, compactionWorkers: workersOn(files) };
   return new Compactor(
     { ...OPTIONS, ...DELAYS },
     {

@@ -58,7 +58,7 @@ import { headChunkMetrics } from "../../src/tsdb/head-chunks/metrics.ts";
 import { Manifest } from "../../src/tsdb/manifest.ts";
 import { walMetrics } from "../../src/tsdb/wal/metrics.ts";
 import { newAppenderMetrics } from "../../src/write/metrics.ts";
-import { workshopOn } from "../compactor/fixture.ts";
+import { workersOn } from "../compactor/fixture.ts";
 import { cutHere } from "../testkit/cut-here.ts";
 import type { MemoryBucket } from "../testkit/memory-bucket.ts";
 import type { MemoryFileSystem } from "../testkit/memory-file-system.ts";
@@ -301,7 +301,7 @@ export class SimProcess {
         logger: logger.child({ process: name }),
         lockDirectory: async () => ({ release: async () => undefined }),
         openCutThread: () => cutHere(disk),
-        workshop: workshopOn(disk),
+        compactionWorkers: workersOn(disk),
         httpClient: new UndiciClient(),
         openS3: () => assert.fail("parts are handed the bucket"),
       },

@@ -33,7 +33,7 @@ export function simRepair(context: Context, ingester: Ingester, parts: Parts): S
       shardSizes: () => String(parts.limits.forTenant("any").ingestionTenantShardSize),
       deletedTenants: new DeletedTenants(deps),
       metrics: repairMetrics(registry),
-      writeCopies: machine.openCutThread().writeCopies,
+      writeRepairedBlock: machine.openCutThread().writeRepairedBlock,
     }),
   };
 }

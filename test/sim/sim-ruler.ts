@@ -3,7 +3,7 @@
 import { querierOptions } from "../../src/app/options.ts";
 import { rulerOptions } from "../../src/app/ruler-options.ts";
 import type { Clock } from "../../src/base/clock.ts";
-import { Turns } from "../../src/base/turns.ts";
+import { TimeSlicer } from "../../src/base/time-slicer.ts";
 import { DeletedTenants } from "../../src/blocks/deleted-tenants.ts";
 import type { Cluster } from "../../src/cluster/cluster.ts";
 import type { Rings } from "../../src/cluster/rings.ts";
@@ -55,7 +55,7 @@ export class SimRuler {
     const { clock, logger } = machine;
     const threads = { runWithin: async (_turn: string, job: QueryJob) => runQuery(job) };
     // The queries of rules use neither the queue nor the metrics.
-    const deps = { queryable, threads, limits, clock, turns: new Turns(clock) };
+    const deps = { queryable, threads, limits, clock, slicer: new TimeSlicer(clock) };
     const queries = new Querier(
       { ...QUERIER_DEFAULTS, ...querierOptions(config) },
       deps as unknown as QuerierDependencies,

@@ -1,7 +1,7 @@
-import type { Share, Work } from "../../src/base/work.ts";
+import type { RequestBudget, Work } from "../../src/base/work.ts";
 
 /** Runs work at once, and counts where it could have been suspended. */
-export class CountingShare implements Share {
+export class CountingBudget implements RequestBudget {
   steps = 0;
 
   async run<Result>(work: Work<Result>): Promise<Result> {

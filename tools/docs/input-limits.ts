@@ -10,7 +10,7 @@ import { SETTINGS_FILE, YAML_DEPTH_MAX } from "../../src/base/yaml-tokens.ts";
 import { TOMBSTONE_RANGES_MAX } from "../../src/blocks/bucket-tombstones.ts";
 import { META_BYTES_MAX as UPLOAD_META_BYTES_MAX } from "../../src/compactor/upload/routes.ts";
 import { placedOptions } from "../../src/config/schema.ts";
-import { EXEMPLAR_LABELS_LENGTH_MAX } from "../../src/distributor/extras-validation.ts";
+import { EXEMPLAR_LABELS_LENGTH_MAX } from "../../src/distributor/exemplars-metadata/validation.ts";
 import { CLUSTERS_MAX } from "../../src/distributor/ha-tracker/options.ts";
 import { ZSTD_FRAMES_MAX } from "../../src/distributor/otlp/decompress.ts";
 import { HELD_BYTES_MAX } from "../../src/distributor/otlp/deltas/request-deltas.ts";

@@ -101,13 +101,13 @@ export class SurvivingSeries {
       sets.push(await this.#unselected(found, request));
     }
     const texts = new Set<string>();
-    for (const set of sets) await perform(addTexts(texts, set, name), request.share);
+    for (const set of sets) await perform(addTexts(texts, set, name), request.budget);
     return texts;
   }
 
-  async #unselected(set: EncodedSeriesSet, { share }: MatchRequest): Promise<EncodedSeriesSet> {
+  async #unselected(set: EncodedSeriesSet, { budget }: MatchRequest): Promise<EncodedSeriesSet> {
     const isUnselected = (series: number): boolean => this.#cuts.of(set, series).length === 0;
-    return await perform(seriesWhere(set, isUnselected), share);
+    return await perform(seriesWhere(set, isUnselected), budget);
   }
 
   /** The series that a deletion selects, and that have a sample which none reaches. A series may be in several sets. */
@@ -138,7 +138,7 @@ export class SurvivingSeries {
             for (const part of left) parts.set(`${part.minTimeMs} ${part.maxTimeMs}`, part);
             return false;
           };
-          survivors.push(await perform(seriesWhere(set, isUntouched), request.share));
+          survivors.push(await perform(seriesWhere(set, isUntouched), request.budget));
           for (const part of parts.values()) for (const one of selectors) ask(part, one);
         }
       });
@@ -158,7 +158,7 @@ export class SurvivingSeries {
         set.chunkMaxTimesMs
           .subarray(set.chunkOffsets[series], set.chunkOffsets[series + 1])
           .some((timeMs) => timeMs >= request.minTimeMs);
-      return await perform(seriesWhere(set, hasSample), request.share);
+      return await perform(seriesWhere(set, hasSample), request.budget);
     });
   }
 }

@@ -48,7 +48,7 @@ export class WithoutDeleted implements Queryable {
     if (all.areNone) return await this.#source.select(tenant, request);
     // Downsampled data is also read around the request.
     const cuts = all.within(withNeighbourWindows(request, RESOLUTIONS_MS.hour));
-    const { labelsWanted, hints, reportDigest, share } = request;
+    const { labelsWanted, hints, reportDigest, budget } = request;
     const wanted = {
       ...request,
       // What deletions select by has to be there too.
@@ -58,15 +58,15 @@ export class WithoutDeleted implements Queryable {
     };
     const set = await this.#source.select(tenant, wanted);
     // One cut chunk can change how all of a series is read, so the result depends on whether the query's range includes it.
-    if (reportDigest && (await perform(hasSelectedWindows(set, all), share)))
+    if (reportDigest && (await perform(hasSelectedWindows(set, all), budget)))
       reportDigest(UNKNOWN_STATE);
     if (cuts.areNone) return set;
     // A window that is cut loses all its samples, so the finest data is read instead.
-    if (hints?.resolutionMaxMs && (await perform(cutsThroughWindows(set, cuts), share))) {
+    if (hints?.resolutionMaxMs && (await perform(cutsThroughWindows(set, cuts), budget))) {
       const finest = { ...hints, resolutionMaxMs: 0 };
       return await this.#select(tenant, { ...request, hints: finest }, all);
     }
-    return await perform(withoutCuts(set, cuts, !hints?.resolutionMaxMs), share);
+    return await perform(withoutCuts(set, cuts, !hints?.resolutionMaxMs), budget);
   }
 
   async labelNames(tenant: string, request: LabelsRequest): Promise<string[]> {

@@ -30,11 +30,11 @@ import {
 import { type Job, writesLossless } from "../plan/job.ts";
 import { resolutionOf } from "../plan/stream.ts";
 import { recordedEditsSince } from "../plan/successors.ts";
+import type { CompactionWorkers } from "./compaction-workers.ts";
 import { blockSizeBytes, downloadBlock, hasChanged } from "./download-block.ts";
 import { describeOutputs, originOf } from "./outputs.ts";
 import { describePieces } from "./pieces.ts";
 import { type ComparedCopy, errorCode, type Task, type TaskFailure } from "./task.ts";
-import type { Workshop } from "./workshop.ts";
 
 const ULID = /^[0-9A-Z]{26}$/;
 const JOBS_LAYOUT: Layout = [
@@ -49,7 +49,7 @@ export interface JobRunnerDependencies {
   readonly files: FileSystem;
   readonly clock: Clock;
   readonly random: Random;
-  readonly workshop: Workshop;
+  readonly compactionWorkers: CompactionWorkers;
 }
 
 export type JobOutcome =
@@ -143,7 +143,7 @@ export class JobRunner {
       lossless,
       downsampleToMs: job.kind === "downsample" && !lossless ? (job.resolutionMs ?? 0) : 0,
     };
-    const answer = await this.#deps.workshop.run(task, signal);
+    const answer = await this.#deps.compactionWorkers.run(task, signal);
     if (!answer.ok) return answer;
     const contained = new Set([...(answer.contained ?? []), ...containedByRecord(job, inForce)]);
     const origin = originOf(job, inForce, tombstones, [...contained]);
@@ -173,7 +173,7 @@ export class JobRunner {
         lossless: true,
         downsampleToMs: 0,
       };
-      const answer = await this.#deps.workshop.run(task, signal);
+      const answer = await this.#deps.compactionWorkers.run(task, signal);
       if (!answer.ok) return answer;
       made.push(withOrigin(answer.blocks[0] as BlockMeta, origin));
     }
@@ -219,7 +219,7 @@ export class JobRunner {
       (sum, meta) => sum + blockSizeBytes(meta),
       0,
     );
-    const freeBytes = await this.#deps.workshop.freeBytes(this.#directory);
+    const freeBytes = await this.#deps.compactionWorkers.freeBytes(this.#directory);
     // The new blocks are never larger than the old ones together.
     const neededBytes = 2 * inputBytes;
     if (freeBytes >= neededBytes) return undefined;

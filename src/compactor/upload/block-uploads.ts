@@ -32,8 +32,8 @@ import type { BlockFile, BlockMeta, BlockStats } from "../../tsdb/block/block-me
 import { formatBlockMeta } from "../../tsdb/block/format-block-meta.ts";
 import { Executor } from "../deletion/executor.ts";
 import { readTenantDeletion } from "../deletion/tenant-mark.ts";
+import type { CompactionWorkers } from "../jobs/compaction-workers.ts";
 import { downloadBlock } from "../jobs/download-block.ts";
-import type { Workshop } from "../jobs/workshop.ts";
 import {
   checkExistingBlock,
   checkExistingFile,
@@ -75,7 +75,7 @@ export interface BlockUploadsDependencies {
   readonly logger: Logger;
   readonly metrics: UploadMetrics;
   /** With a thread for each validation. */
-  readonly workshop: Workshop;
+  readonly compactionWorkers: CompactionWorkers;
   /** Makes a tenant's new block known to queries ahead of the periodic updates. */
   readonly announce: (tenant: string) => Promise<void>;
 }
@@ -116,7 +116,7 @@ export class BlockUploads {
     this.#options = options;
     this.#deps = deps;
     this.#executor = new Executor({ bucket: deps.bucket, clock: deps.clock, logger: deps.logger });
-    this.#scratch = new Scratch(options.directory, deps.files, deps.workshop, deps.random);
+    this.#scratch = new Scratch(options.directory, deps.files, deps.compactionWorkers, deps.random);
   }
 
   async start(): Promise<void> {
@@ -266,13 +266,13 @@ export class BlockUploads {
     block: ListedBlock,
     meta: BlockMeta,
   ): Promise<string | undefined> {
-    const { bucket, files, workshop } = this.#deps;
+    const { bucket, files, compactionWorkers } = this.#deps;
     const { signal } = this.#stopped;
     const sizeBytes = block.files.values().reduce((sum, file) => sum + file.sizeBytes, 0);
     return await this.#scratch.use(sizeBytes, async (directory) => {
       await downloadBlock(bucket, files, { tenant, meta, directory }, signal);
       const task = { verify: directory, decodesChunks: false, isStored: true };
-      const answer = await workshop.run(task, signal);
+      const answer = await compactionWorkers.run(task, signal);
       if (answer.ok) return undefined;
       const message = answer.message.replaceAll(directory, meta.ulid);
       if (answer.code === "corruption") return `is corrupt (${message})`;
@@ -362,7 +362,7 @@ export class BlockUploads {
   }
 
   async #verify(id: UploadId, meta: BlockMeta): Promise<BlockMeta> {
-    const { bucket, files, limits, workshop } = this.#deps;
+    const { bucket, files, limits, compactionWorkers } = this.#deps;
     const { signal } = this.#stopped;
     await this.#mustHaveFiles(id, meta);
     return await this.#scratch.use(sizeBytesOf(meta), async (folder) => {
@@ -375,7 +375,7 @@ export class BlockUploads {
         await spool(files, `${folder}/${path}`, body, sizeBytes);
       }
       const decodesChunks = limits.forTenant(id.tenant).compactorBlockUploadVerifyChunks;
-      const answer = await workshop.run({ verify: folder, decodesChunks }, signal);
+      const answer = await compactionWorkers.run({ verify: folder, decodesChunks }, signal);
       if (answer.ok) return answer.blocks[0] as BlockMeta;
       throw invalidUpload(`error validating block: ${answer.message.replaceAll(folder, id.ulid)}`);
     });

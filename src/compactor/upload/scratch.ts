@@ -4,7 +4,7 @@ import type { FileSystem } from "../../base/file-system.ts";
 import { type Layout, removeOwnFiles } from "../../base/own-files.ts";
 import type { Random } from "../../base/random.ts";
 import { BLOCK_LAYOUT } from "../../tsdb/block/block-files.ts";
-import type { Workshop } from "../jobs/workshop.ts";
+import type { CompactionWorkers } from "../jobs/compaction-workers.ts";
 
 /** One file on its way to the bucket, or a block to validate. */
 const FOLDER_LAYOUT: Layout = [{ name: /^file$/ }, ...BLOCK_LAYOUT];
@@ -12,14 +12,14 @@ const FOLDER_LAYOUT: Layout = [{ name: /^file$/ }, ...BLOCK_LAYOUT];
 export class Scratch {
   readonly #directory: string;
   readonly #files: FileSystem;
-  readonly #disk: Pick<Workshop, "freeBytes">;
+  readonly #disk: Pick<CompactionWorkers, "freeBytes">;
   readonly #random: Random;
   #reservedBytes = 0;
 
   constructor(
     directory: string,
     files: FileSystem,
-    disk: Pick<Workshop, "freeBytes">,
+    disk: Pick<CompactionWorkers, "freeBytes">,
     random: Random,
   ) {
     this.#directory = directory;

@@ -1,5 +1,5 @@
 /** A standby's exemplars go with its samples, which Prometheus may send in another push. */
-import type { IntakeExemplar } from "../../kernel/host/intake-extras.ts";
+import type { IntakeExemplar } from "../../kernel/host/intake-exemplars-metadata.ts";
 import type { WritersSource } from "../../rpc/writers.ts";
 import type { HaRows } from "./judge-rows.ts";
 import { FATE, mayBeOwn, type Sender } from "./row-fates.ts";

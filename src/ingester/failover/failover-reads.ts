@@ -2,7 +2,7 @@
 
 import { maxOf, minOf } from "../../base/arrays.ts";
 import type { Clock } from "../../base/clock.ts";
-import type { Turns } from "../../base/turns.ts";
+import type { TimeSlicer } from "../../base/time-slicer.ts";
 import type { Refusal } from "../../kernel/host/head-kernel.ts";
 import { OverlapRule } from "../../kernel/host/overlap.ts";
 import type { UncheckedSample } from "../../kernel/host/unchecked-samples.ts";
@@ -39,8 +39,8 @@ export class FailoverReads {
   readonly #samples: SamplesById;
   #madeRule: OverlapRule | undefined;
 
-  constructor(clock: Clock, turns: Turns) {
-    this.#samples = new SamplesById(clock, turns);
+  constructor(clock: Clock, slicer: TimeSlicer) {
+    this.#samples = new SamplesById(clock, slicer);
   }
 
   /** Made at first use, since it holds a WebAssembly instance. */

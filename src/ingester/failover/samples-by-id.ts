@@ -3,7 +3,7 @@
 import { maxOf, minOf } from "../../base/arrays.ts";
 import type { Clock } from "../../base/clock.ts";
 import { inclusive, overlaps, type TimeRange } from "../../base/time-range.ts";
-import { pause, type Turns } from "../../base/turns.ts";
+import { pause, type TimeSlicer } from "../../base/time-slicer.ts";
 import { mapInSteps } from "../../base/work.ts";
 import type { EncodedChunk } from "../../kernel/host/chunk-kernel.ts";
 import { addChunks, BlockSummary } from "../../replication/repair/block-summary.ts";
@@ -21,14 +21,14 @@ export interface Lookup extends TimeRange {
 
 export class SamplesById {
   readonly #clock: Clock;
-  readonly #turns: Turns;
+  readonly #slicer: TimeSlicer;
   /** A block has no index of ids. At most one for each local block, by ULID. */
   readonly #summaries = new Map<string, { summary: Promise<BlockSummary>; usedMs: number }>();
   #madeCodec: SampleCodec | undefined;
 
-  constructor(clock: Clock, turns: Turns) {
+  constructor(clock: Clock, slicer: TimeSlicer) {
     this.#clock = clock;
-    this.#turns = turns;
+    this.#slicer = slicer;
   }
 
   /** Made at first use, since it holds a WebAssembly instance. */
@@ -42,7 +42,7 @@ export class SamplesById {
     lookups: readonly One[],
     use: (lookup: One, samples: Samples) => Result,
   ): Promise<Result[]> {
-    const share = this.#turns.shareOf(tenant.name, undefined);
+    const budget = this.#slicer.budgetFor(tenant.name, undefined);
     const results: Result[][] = [];
     for (let from = 0; from < lookups.length; from += SERIES_AT_ONCE) {
       const some = lookups.slice(from, from + SERIES_AT_ONCE);
@@ -55,7 +55,7 @@ export class SamplesById {
         const sorted = (chunks[at] ?? []).sort((a, b) => a.minTimeMs - b.minTimeMs);
         return use(lookup, this.#codec.decode(sorted));
       };
-      results.push(await share.run(mapInSteps([...some.entries()], useOne)));
+      results.push(await budget.run(mapInSteps([...some.entries()], useOne)));
     }
     return results.flat();
   }

@@ -5,7 +5,10 @@ import type { Work } from "../../base/work.ts";
 import * as Buffers from "../layout/intake-buffers.ts";
 import * as Control from "../layout/intake-control.ts";
 import type { HaPair } from "./ha-pairs.ts";
-import { type IntakeExtras, readExtras } from "./intake-extras.ts";
+import {
+  type IntakeExemplarsAndMetadata,
+  readExemplarsAndMetadata,
+} from "./intake-exemplars-metadata.ts";
 import { NO_TIME, REJECT_CODES, type RejectCode } from "./intake-layout.ts";
 import { Symbols } from "./intake-symbols.ts";
 
@@ -31,7 +34,7 @@ export interface IntakeRows {
   /** Of series that were new to the table of known series; the others' are empty. */
   readonly labels?: { readonly bytes: Uint8Array; readonly offsets: Uint32Array };
   /** Absent if there are none. */
-  readonly extras?: IntakeExtras | undefined;
+  readonly exemplarsAndMetadata?: IntakeExemplarsAndMetadata | undefined;
   readonly counts: IntakeCounts;
   /** Newest timestamp among the rows; undefined without samples. */
   readonly latestTimeMs: number | undefined;
@@ -100,7 +103,7 @@ interface Decoded {
   /** Undefined: HA is off. */
   readonly pairs: readonly HaPair[] | undefined;
   readonly hasSymbols: boolean;
-  readonly extrasBytesMax: number;
+  readonly exemplarMetadataBytesMax: number;
 }
 
 /** Exemplars and metadata: `readRows` makes an object of each. */
@@ -143,7 +146,7 @@ export function* readRows(control: DataView, decoded: Decoded): Work<IntakeRows>
         ? undefined
         : column(Buffers.OUTPUT_HISTOGRAM_BYTES, Buffers.OUTPUT_HISTOGRAM_OFFSETS, samples),
     tokens: new Uint32Array(memory, output(Buffers.OUTPUT_TOKENS), rows),
-    extras: yield* extrasOf(control, decoded),
+    exemplarsAndMetadata: yield* exemplarsAndMetadataOf(control, decoded),
     counts,
     latestTimeMs: latest === NO_TIME ? undefined : Number(latest),
     rejections: problems.length === 0 ? [] : rejectionsOf(control),
@@ -181,16 +184,19 @@ function symbolsOf(control: DataView, { output, hasSymbols }: Decoded): Symbols 
   return new Symbols(Buffer.from(control.buffer), output(Buffers.OUTPUT_SYMBOLS), count);
 }
 
-function* extrasOf(control: DataView, decoded: Decoded): Work<IntakeExtras | undefined> {
+function* exemplarsAndMetadataOf(
+  control: DataView,
+  decoded: Decoded,
+): Work<IntakeExemplarsAndMetadata | undefined> {
   const bytes = control.getUint32(Control.EXEMPLAR_LIST_BYTES, true);
   const count = control.getUint32(Control.METADATA_LISTED, true);
   const excessExemplars = control.getUint32(Control.EXCESS_EXEMPLARS, true);
   const excessMetadata = control.getUint32(Control.EXCESS_METADATA, true);
   if (bytes + count + excessExemplars + excessMetadata === 0) return undefined;
-  return yield* readExtras({
+  return yield* readExemplarsAndMetadata({
     memory: Buffer.from(control.buffer),
     symbols: symbolsOf(control, decoded),
-    bytesMax: decoded.extrasBytesMax,
+    bytesMax: decoded.exemplarMetadataBytesMax,
     exemplars: { at: decoded.output(Buffers.OUTPUT_EXEMPLARS), bytes, excess: excessExemplars },
     metadata: { at: decoded.output(Buffers.OUTPUT_METADATA), count, excess: excessMetadata },
   });

@@ -5,7 +5,7 @@ import * as Code from "../layout/intake-codes.ts";
 import * as Control from "../layout/intake-control.ts";
 import { HA_OFF, type HaControl, type HaLabels, type HaPair, readHaPairs } from "./ha-pairs.ts";
 import { type IntakeRows, listedCount, readRows } from "./intake-answer.ts";
-import { TooManyExtras } from "./intake-extras.ts";
+import { TooManyExemplarsAndMetadata } from "./intake-exemplars-metadata.ts";
 import {
   FAILURES,
   FORMATS,
@@ -74,7 +74,7 @@ export type IntakeAnswer = IntakeRows | IntakeFailure;
 
 /** Each takes a few microseconds. */
 const QUICK_ITEMS_MAX = 8192;
-const QUICK_EXTRAS_BYTES_MAX = 4 * 2 ** 20;
+const QUICK_EXEMPLAR_METADATA_BYTES_MAX = 4 * 2 ** 20;
 
 /** Row numbers: those rows with their labels. */
 type Pass = "first" | Uint32Array;
@@ -126,9 +126,9 @@ export class IntakeKernel {
       const code = this.#intake(tenant, body, limits, "first");
       if (code >= 0 && listedCount(this.#control) > QUICK_ITEMS_MAX) return undefined;
       try {
-        return finish(this.#answer(tenant, limits, code, QUICK_EXTRAS_BYTES_MAX));
+        return finish(this.#answer(tenant, limits, code, QUICK_EXEMPLAR_METADATA_BYTES_MAX));
       } catch (error) {
-        if (error instanceof TooManyExtras) return undefined;
+        if (error instanceof TooManyExemplarsAndMetadata) return undefined;
         throw error;
       }
     });
@@ -254,7 +254,7 @@ export class IntakeKernel {
   }
 
   #recover(error: unknown): IntakeFailure {
-    // A RangeError: TooManyExtras, or relabelling made a string longer than there can be.
+    // A RangeError: TooManyExemplarsAndMetadata, or relabelling made a string longer than there can be.
     if (!(error instanceof WebAssembly.RuntimeError || error instanceof RangeError)) throw error;
     this.#start();
     return { kind: "out-of-memory", declaredBytes: 0, offsetBytes: 0 };
@@ -305,7 +305,7 @@ export class IntakeKernel {
     tenant: string,
     limits: IntakeLimits,
     code: number,
-    extrasBytesMax = Infinity,
+    exemplarMetadataBytesMax = Infinity,
   ): Work<IntakeAnswer> {
     const known = this.#tenant(tenant);
     if (code < 0) return this.#failure(code);
@@ -313,7 +313,7 @@ export class IntakeKernel {
       output: (which) => this.#kernel.intakeOutput(which),
       pairs: limits.ha === undefined || known.pairs.length === 0 ? undefined : known.pairs,
       hasSymbols: limits.format === "2.0",
-      extrasBytesMax,
+      exemplarMetadataBytesMax,
     });
   }
 

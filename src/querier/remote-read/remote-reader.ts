@@ -2,7 +2,7 @@
 
 import { must } from "../../base/assert.ts";
 import { OpError } from "../../base/errors.ts";
-import type { Share } from "../../base/work.ts";
+import type { RequestBudget } from "../../base/work.ts";
 import type { Limits } from "../../model/limits.ts";
 import { tooMuchMemory } from "../../promql/engine/budget.ts";
 import type { QueryDeadline } from "../../query/deadline.ts";
@@ -52,10 +52,10 @@ export class RemoteReader {
       checkQueryLength(maxTimeMs - Math.max(minTimeMs, earliestMs(limits, clock.nowMs())), limits);
     }
     const read = (deadline: QueryDeadline): Promise<ReadResult> =>
-      this.#deps.turns.withShare(tenant, deadline, async (share) => {
+      this.#deps.slicer.withBudget(tenant, deadline, async (budget) => {
         stats.fetchedSeries = stats.fetchedChunks = stats.fetchedChunkBytes = 0;
-        const parts = await this.#fetch(tenant, request, limits, { deadline, share }, stats);
-        const bytes = await this.#encode(tenant, format, parts, { deadline, share }, stats);
+        const parts = await this.#fetch(tenant, request, limits, { deadline, budget }, stats);
+        const bytes = await this.#encode(tenant, format, parts, { deadline, budget }, stats);
         return { format: typeof format === "object" ? "exposition" : format, bytes };
       });
     return await queue.run({ tenant, signal, stats }, (deadline) =>
@@ -67,7 +67,7 @@ export class RemoteReader {
     tenant: string,
     { questions, exposition }: ReadRequest,
     limits: Limits,
-    { deadline, share }: { readonly deadline: QueryDeadline; readonly share: Share },
+    { deadline, budget }: { readonly deadline: QueryDeadline; readonly budget: RequestBudget },
     stats: QueryStats,
   ): Promise<ReadPart[]> {
     const { clock, queryable } = this.#deps;
@@ -90,7 +90,7 @@ export class RemoteReader {
         prefersRaw: true,
         observe: (read) => addSourceRead(stats, read),
         signal: deadline.signal,
-        share,
+        budget,
       });
       const warning = set.warnings?.find((text) => !isAboutStoredData(text));
       if (warning === undefined) return set;
@@ -99,7 +99,7 @@ export class RemoteReader {
         `${exposition === undefined ? "remote read" : "federation"} cannot return a result with a warning: ${warning}`,
       );
     };
-    const sets = await deadline.race(fetchAll(ranges, select, { limits, stats, share }));
+    const sets = await deadline.race(fetchAll(ranges, select, { limits, stats, budget }));
     stats.fetchMs = clock.monotonicMs() - startMs;
     return ranges.map(({ minTimeMs, maxTimeMs }, i) => ({
       minTimeMs,
@@ -112,7 +112,7 @@ export class RemoteReader {
     tenant: string,
     format: ReadJob["format"],
     parts: readonly ReadPart[],
-    { deadline, share }: { readonly deadline: QueryDeadline; readonly share: Share },
+    { deadline, budget }: { readonly deadline: QueryDeadline; readonly budget: RequestBudget },
     stats: QueryStats,
   ): Promise<Uint8Array> {
     const { clock, threads, limits } = this.#deps;
@@ -122,7 +122,7 @@ export class RemoteReader {
     const job: ReadJob = { kind: "remote-read", format, parts, samplesMax, memoryBytesMax };
     const transferOf = ({ parts }: ReadJob): ArrayBuffer[] =>
       parts.flatMap(({ set }) => transferList(set));
-    const within = { share, signal: deadline.signal, transferOf };
+    const within = { budget, signal: deadline.signal, transferOf };
     const result = (await threads.runWithin(tenant, job, within)) as ReadJobResult;
     stats.evaluationMs = clock.monotonicMs() - startMs;
     if (result.ok) {

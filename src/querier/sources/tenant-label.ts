@@ -25,7 +25,7 @@ export function withTenantLabel(store: SeriesStore, tenant: string): SeriesStore
   const renamed: SeriesStore = {
     select: async (request) => {
       const set = await store.select({ ...request, matchers: storedMatchers(request.matchers) });
-      return await perform(withShownNames(set), request.share);
+      return await perform(withShownNames(set), request.budget);
     },
     // Renaming changes which names come first, so the caller applies the limit.
     labelNames: async (request) => {
@@ -34,7 +34,7 @@ export function withTenantLabel(store: SeriesStore, tenant: string): SeriesStore
     },
     labelValues: (name, request) => store.labelValues(storedName(name), storedRequest(request)),
     series: async (request) =>
-      await perform(withShownNames(await store.series(storedRequest(request))), request.share),
+      await perform(withShownNames(await store.series(storedRequest(request))), request.budget),
   };
   return withExternalLabels(renamed, { [TENANT_LABEL]: tenant });
 }

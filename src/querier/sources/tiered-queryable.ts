@@ -102,7 +102,7 @@ export class TieredQueryable implements Queryable {
     if (scope === undefined && tiers.warnings.length === 0) {
       // No merge follows, so the ingesters may drop labels.
       const set = await this.#deps.ingesters.select(tenant, request);
-      request.observe?.(await perform(sourceRead("ingesters", set), request.share));
+      request.observe?.(await perform(sourceRead("ingesters", set), request.budget));
       return set;
     }
     const warnings = new Set(tiers.warnings);
@@ -113,9 +113,9 @@ export class TieredQueryable implements Queryable {
           ...withEveryLabel(wanted),
           ...recent,
         });
-        request.observe?.(await perform(sourceRead("ingesters", set), request.share));
+        request.observe?.(await perform(sourceRead("ingesters", set), request.budget));
         const isCut = recent !== undefined && recent.minTimeMs > request.minTimeMs;
-        return isCut ? await perform(clipSeriesSet(set, recent), request.share) : set;
+        return isCut ? await perform(clipSeriesSet(set, recent), request.budget) : set;
       });
     const sets =
       scope === undefined ? [await ingest(request)] : await this.#both(scope, request, ingest);
@@ -153,7 +153,7 @@ export class TieredQueryable implements Queryable {
     const set = await this.#deps.blocks.select(scope, request);
     // Ingesters serve the time after the range, even if downsampled data extends into it.
     const isCut = aggregatesUntilMs(scope.plan) === scope.range.maxTimeMs;
-    return isCut ? await perform(clipSeriesSet(set, scope.range), request.share) : set;
+    return isCut ? await perform(clipSeriesSet(set, scope.range), request.budget) : set;
   }
 
   async labelNames(tenant: string, request: LabelsRequest): Promise<string[]> {

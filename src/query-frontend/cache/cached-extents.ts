@@ -2,7 +2,7 @@
 
 import { must } from "../../base/assert.ts";
 import type { TimeRange } from "../../base/time-range.ts";
-import type { Share } from "../../base/work.ts";
+import type { RequestBudget } from "../../base/work.ts";
 import type { PlannedQuery } from "../../query/planned-query.ts";
 import type { QueryWindow } from "../../query/window.ts";
 import type { Split } from "../split/intervals.ts";
@@ -25,7 +25,7 @@ export interface CachedQuery {
   readonly planned: PlannedQuery;
   readonly nowMs: number;
   readonly signal: AbortSignal;
-  readonly share?: Share | undefined;
+  readonly budget?: RequestBudget | undefined;
 }
 
 /** What the cache has for one split. */
@@ -84,9 +84,9 @@ export class CachedExtents {
   async store(lookups: readonly Lookup[], results: ReadonlyMap<Gap, KnownExtent>): Promise<void> {
     const state = this.#state;
     if (state === undefined) return;
-    const { planned, nowMs, share } = this.#query;
+    const { planned, nowMs, budget } = this.#query;
     const options = {
-      share,
+      budget,
       stepMs: planned.window.stepMs,
       ttlMs: planned.limits.resultsCacheTtlMs,
       check: (extent: Extent): Validation => {

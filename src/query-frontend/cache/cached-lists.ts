@@ -1,7 +1,7 @@
 /** Label names, label values and series: through the cache, within the query timeout. */
 
 import type { Clock } from "../../base/clock.ts";
-import type { Turns } from "../../base/turns.ts";
+import type { TimeSlicer } from "../../base/time-slicer.ts";
 import type { LimitsSource } from "../../model/limits.ts";
 import { QueryDeadline } from "../../query/deadline.ts";
 import type { LabelsQuery, ListResult, QueryService, SeriesResult } from "../../query/service.ts";
@@ -16,7 +16,7 @@ export interface CachedListsDependencies {
   readonly querier: Lists;
   readonly limits: LimitsSource;
   readonly clock: Clock;
-  readonly turns?: Turns | undefined;
+  readonly slicer?: TimeSlicer | undefined;
   readonly cache?: FrontendCache | undefined;
 }
 
@@ -72,7 +72,7 @@ export class CachedLists implements Lists {
     request: Omit<ListRequest, "limits" | "nowMs" | "join">,
   ): Promise<ListResult<string>> {
     const join: ListRequest["join"] = (lists, shared) =>
-      mergeTexts(lists, { limit: 0, share: this.#deps.turns?.shareOf(request.tenant, shared) });
+      mergeTexts(lists, { limit: 0, budget: this.#deps.slicer?.budgetFor(request.tenant, shared) });
     return this.#withDeadline(request.tenant, signal, (now, signal) =>
       this.#lists.get({ ...now, ...request, join }, signal),
     );

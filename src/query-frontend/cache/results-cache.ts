@@ -7,7 +7,7 @@ import { createHash } from "node:crypto";
 import { LRUCache } from "lru-cache";
 import { maxOf, minOf } from "../../base/arrays.ts";
 import { must } from "../../base/assert.ts";
-import { perform, type Share } from "../../base/work.ts";
+import { perform, type RequestBudget } from "../../base/work.ts";
 import type { Cache } from "../../cache/cache.ts";
 import { mergeMonotonicityInfos } from "../../promql/engine/monotonicity-info.ts";
 import { printLine } from "../../promql/syntax/printer.ts";
@@ -40,7 +40,7 @@ export interface KnownExtent extends Extent {
   /** When its first step that read the out-of-order window was evaluated, if any did. */
   readonly provisionalSinceMs?: number | undefined;
   /** Decompresses once. Rejects if corrupt. */
-  readonly matrix: (share: Share | undefined) => Promise<MatrixText>;
+  readonly matrix: (budget: RequestBudget | undefined) => Promise<MatrixText>;
   /** Already decompressed, so merging it with its neighbours is cheap. */
   readonly isRead: boolean;
   /** Undefined if the extent is new. */
@@ -55,7 +55,7 @@ interface RecentEntry {
 export interface EntryOptions {
   readonly stepMs: number;
   readonly ttlMs: number;
-  readonly share: Share | undefined;
+  readonly budget: RequestBudget | undefined;
   /** What to validate these steps against on a later hit. */
   readonly check: (extent: Extent) => Validation;
 }
@@ -105,8 +105,8 @@ export class ResultsCache {
   }
 
   async #write(key: string, extents: readonly KnownExtent[], options: EntryOptions): Promise<void> {
-    const { stepMs, ttlMs, share } = options;
-    const intact = await Promise.all(extents.map((extent) => isIntact(extent, share)));
+    const { stepMs, ttlMs, budget } = options;
+    const intact = await Promise.all(extents.map((extent) => isIntact(extent, budget)));
     const usable = extents.filter((_, i) => intact[i]);
     const groups = neighbours(usable, stepMs).flatMap(joinable);
     const stored = await Promise.all(
@@ -166,7 +166,7 @@ function knownExtent(stored: StoredExtent): KnownExtent {
     infosOf,
     provisionalSinceMs,
     stored,
-    matrix: (share) => (matrix ??= decompressMatrix(body, share)),
+    matrix: (budget) => (matrix ??= decompressMatrix(body, budget)),
     get isRead() {
       return matrix !== undefined;
     },
@@ -199,8 +199,8 @@ export function clippedExtent(extent: KnownExtent, window: Extent): KnownExtent 
     infos,
     infosOf,
     provisionalSinceMs,
-    matrix: (share) =>
-      (matrix ??= extent.matrix(share).then((all) => perform(clipMatrix(all, window), share))),
+    matrix: (budget) =>
+      (matrix ??= extent.matrix(budget).then((all) => perform(clipMatrix(all, window), budget))),
     get isRead() {
       return extent.isRead;
     },
@@ -218,9 +218,9 @@ export function provisionalExtent(extent: KnownExtent, sinceMs: number | undefin
 }
 
 /** False if decompression was tried and failed. */
-async function isIntact(extent: KnownExtent, share: Share | undefined): Promise<boolean> {
+async function isIntact(extent: KnownExtent, budget: RequestBudget | undefined): Promise<boolean> {
   if (!extent.isRead) return true;
-  return await extent.matrix(share).then(
+  return await extent.matrix(budget).then(
     () => true,
     () => false,
   );
@@ -234,7 +234,7 @@ function joinable(group: readonly KnownExtent[]): (readonly KnownExtent[])[] {
 
 async function storedExtent(
   group: readonly KnownExtent[],
-  { check, share }: EntryOptions,
+  { check, budget }: EntryOptions,
 ): Promise<StoredExtent> {
   const [first] = group as readonly [KnownExtent];
   const times = { startMs: first.startMs, endMs: (group.at(-1) ?? first).endMs };
@@ -249,7 +249,7 @@ async function storedExtent(
   if (group.length === 1 && first.stored !== undefined) {
     return { ...extent, body: first.stored.body };
   }
-  const matrices = await Promise.all(group.map((one) => one.matrix(share)));
-  const joined = await perform(joinMatrices(matrices), share);
-  return { ...extent, body: await compressMatrix(joined, share) };
+  const matrices = await Promise.all(group.map((one) => one.matrix(budget)));
+  const joined = await perform(joinMatrices(matrices), budget);
+  return { ...extent, body: await compressMatrix(joined, budget) };
 }

@@ -12,7 +12,7 @@ import { Buffer } from "node:buffer";
 import { promisify } from "node:util";
 import { constants, zstdCompress, zstdDecompress } from "node:zlib";
 import { freeLargeBytes } from "../../base/free-bytes.ts";
-import { perform, type Share } from "../../base/work.ts";
+import { perform, type RequestBudget } from "../../base/work.ts";
 import { type MatrixText, readMatrix, writeMatrix } from "../split/matrix-text.ts";
 import type { Extent } from "./extents.ts";
 import type { Validation } from "./validity.ts";
@@ -77,8 +77,11 @@ export function decodeExtents(entry: Uint8Array): StoredExtent[] {
   });
 }
 
-export async function compressMatrix(matrix: MatrixText, share?: Share): Promise<CompressedMatrix> {
-  const text = await perform(writeMatrix(matrix), share);
+export async function compressMatrix(
+  matrix: MatrixText,
+  budget?: RequestBudget,
+): Promise<CompressedMatrix> {
+  const text = await perform(writeMatrix(matrix), budget);
   const options = { ...inOneGo(text.length), params: QUICKLY };
   const bytes = await compress(text, options);
   const hasHistograms = matrix.some(({ histograms }) => histograms.length > 0);
@@ -90,10 +93,10 @@ export async function compressMatrix(matrix: MatrixText, share?: Share): Promise
 /** Rejects if corrupt. */
 export async function decompressMatrix(
   { bytes, textBytes }: CompressedMatrix,
-  share?: Share,
+  budget?: RequestBudget,
 ): Promise<MatrixText> {
   const options = { ...inOneGo(textBytes), maxOutputLength: Math.max(1, textBytes) };
-  return await perform(readMatrix(await decompress(bytes, options)), share);
+  return await perform(readMatrix(await decompress(bytes, options)), budget);
 }
 
 /** Avoids a thread pool round trip per 16 KiB. */

@@ -1,6 +1,6 @@
 /** Serves the splits of a range query from the results cache, runs the gaps, and stores their results. */
 import type { Clock } from "../../base/clock.ts";
-import type { Share } from "../../base/work.ts";
+import type { RequestBudget } from "../../base/work.ts";
 import { AnnotationPositions } from "../../promql/engine/annotation-positions.ts";
 import { hasFigures } from "../../promql/engine/monotonicity-info.ts";
 import { JobSizes } from "../split/job-sizes.ts";
@@ -24,7 +24,7 @@ interface CachedResult extends Omit<SplitResult, "matrix"> {
 export function cacheStage(cache: FrontendCache | undefined, clock: Clock): Stage {
   const sizes = new JobSizes();
   return async (query, next) => {
-    const { splits, stats, share, memory, signal } = query;
+    const { splits, stats, budget, memory, signal } = query;
     if (splits === undefined) return await next(query);
     const { planned } = splits;
     const runner = new SplitRunner({ ...query, splits }, { next, sizes, clock });
@@ -45,7 +45,7 @@ export function cacheStage(cache: FrontendCache | undefined, clock: Clock): Stag
     const isWanted = (result: SplitResult): boolean =>
       isUncached || (isDivisible(result) && entries.hasDigests(result.views));
     const [cached, fresh] = await Promise.all([
-      Promise.all(hits.map((hit) => readHit(hit, positions, share))),
+      Promise.all(hits.map((hit) => readHit(hit, positions, budget))),
       runner.runJoined(
         isUncached && windows.length === 2 ? evenWindows(windows) : windows,
         isWanted,
@@ -72,7 +72,7 @@ export function cacheStage(cache: FrontendCache | undefined, clock: Clock): Stag
 async function readHit(
   { extent, window }: Found<KnownExtent>,
   positions: AnnotationPositions,
-  share: Share | undefined,
+  budget: RequestBudget | undefined,
 ): Promise<CachedResult> {
   const { infos, infosOf, matrix } = clippedExtent(extent, window);
   const annotations = infos.map((info) => positions.toPosition(info));
@@ -82,7 +82,7 @@ async function readHit(
     infosOf,
     warnings: annotations.filter(isQueryWarning),
     views: [],
-    matrix: await matrix(share).catch(() => undefined),
+    matrix: await matrix(budget).catch(() => undefined),
   };
 }
 

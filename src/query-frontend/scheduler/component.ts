@@ -2,7 +2,7 @@
 
 import type { Registry } from "prom-client";
 import type { Clock } from "../../base/clock.ts";
-import type { Turns } from "../../base/turns.ts";
+import type { TimeSlicer } from "../../base/time-slicer.ts";
 import type { LimitsSource } from "../../model/limits.ts";
 import type { QuerierOptions } from "../../query/options.ts";
 import { QueryQueue } from "../../query/queue.ts";
@@ -33,7 +33,7 @@ export interface SchedulerComponentDependencies {
   readonly clientOptions: () => RpcClientOptions;
   readonly limits: LimitsSource;
   readonly clock: Clock;
-  readonly turns?: Turns | undefined;
+  readonly slicer?: TimeSlicer | undefined;
   readonly registry: Registry;
 }
 
@@ -45,13 +45,13 @@ export class SchedulerComponent implements Queriers {
   readonly #pool: QuerierPool;
 
   constructor(options: QuerierOptions, dependencies: SchedulerComponentDependencies) {
-    const { ring, clientOptions, clock, turns, registry } = dependencies;
+    const { ring, clientOptions, clock, slicer, registry } = dependencies;
     const limits = federatedLimits(dependencies.limits);
     this.#options = options;
     this.#clock = clock;
     const callMetrics = querierCallMetrics(registry);
     const clientFor = (peer: Peer): QuerierClient =>
-      connectQuerier(peer, clientOptions(), { clock, turns, metrics: callMetrics });
+      connectQuerier(peer, clientOptions(), { clock, slicer, metrics: callMetrics });
     this.#pool = new QuerierPool({ ring, clientFor, limits, clock });
     const gate = this.#pool.newGate(options);
     this.#metrics = schedulerMetrics(registry);

@@ -129,7 +129,7 @@ export class SplitRunner {
 
   /** Undefined: it is joined, and has failed. */
   async #runJob(job: Job, pieces: number, isTrial: boolean): Promise<JobResult | undefined> {
-    const { nowMs, stats, memory, share, splits } = this.#parent;
+    const { nowMs, stats, memory, budget, splits } = this.#parent;
     const { window } = job;
     const { startMs, endMs } = splits.planned.window;
     const { readBytesMax } = TRIAL;
@@ -171,7 +171,7 @@ export class SplitRunner {
     stats.askedBytes += body.length;
     this.count(body.length);
     this.bodies.push(body);
-    const matrix = await perform(readMatrix(body), share);
+    const matrix = await perform(readMatrix(body), budget);
     await memory.reserve(SERIES_BYTES * matrix.length);
     const cost = {
       lengthMs: lengthMs(window),

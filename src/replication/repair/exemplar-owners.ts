@@ -1,6 +1,6 @@
 /** Which exemplars and metadata an ingester owns, by the keys under which distributors route them. */
 import { RingKeyHasher, SeriesIdHasher } from "../../kernel/host/series-id.ts";
-import { unpackLabels } from "../../model/extras.ts";
+import { unpackLabels } from "../../model/exemplars-metadata.ts";
 import { hashText } from "../../ring/hash-text.ts";
 import { hasAllKeys, hasKey } from "./key-ranges.ts";
 import type { Ownership } from "./local-data.ts";

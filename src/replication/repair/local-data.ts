@@ -1,6 +1,6 @@
 /** What repair and series deletions need of the ingester in its process. */
 
-import type { PackedLabels } from "../../model/extras.ts";
+import type { PackedLabels } from "../../model/exemplars-metadata.ts";
 import type { DeletionConfirmer } from "../../rpc/calls/deletions.ts";
 import type { ExemplarPage, ExemplarPageRequest } from "../../rpc/repair.ts";
 import type { LateLog } from "../../storage/late-log.ts";

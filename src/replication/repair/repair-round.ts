@@ -12,7 +12,6 @@ import {
   type RepairTask,
 } from "../../rpc/repair.ts";
 import { frameSizeBytes } from "../../storage/series-set-frame.ts";
-import type { Copy, CopyStore, DeletionsBefore } from "./copy-store.ts";
 import type { ExemplarOwners } from "./exemplar-owners.ts";
 import type { ExemplarStore, LocalData } from "./local-data.ts";
 import type { RepairMetrics } from "./metrics.ts";
@@ -20,6 +19,7 @@ import type { MissingSamples } from "./missing-samples.ts";
 import type { RepairOptions } from "./options.ts";
 import { OwnSamples } from "./own-samples.ts";
 import type { RepairStateFile } from "./repair-state.ts";
+import type { DeletionsBefore, RepairedSampleStore, RepairedSamples } from "./repaired-samples.ts";
 
 /** Pages are sized to about this, which is a millisecond or two of work on each side. */
 const PAGE_BYTES = 64 * 1024;
@@ -34,7 +34,7 @@ export interface RoundDependencies {
   readonly clock: Clock;
   readonly metrics: RepairMetrics;
   readonly state: RepairStateFile;
-  readonly store: CopyStore;
+  readonly store: RepairedSampleStore;
   readonly missing: MissingSamples;
   readonly keyRanges: (tenant: string) => readonly number[];
   readonly signal: AbortSignal;
@@ -75,7 +75,7 @@ export class RepairRound {
   #deletions: DeletionsBefore | undefined;
   /** Unlike a peer that has failed, these are still copied from. */
   readonly #unsure = new Map<string, OpError>();
-  #copies: Copy[] = [];
+  #repaired: RepairedSamples[] = [];
   #copiedBytes = 0;
   #series = { done: 0, total: 0 };
   #workingSinceMs: number;
@@ -121,7 +121,7 @@ export class RepairRound {
   #postponeTenant(error: unknown, sources: readonly Source[]): void {
     const mustWait = error instanceof OpError && error.code === "unavailable";
     if (!mustWait && !(error instanceof CorruptionError)) throw error;
-    this.#copies = [];
+    this.#repaired = [];
     this.#copiedBytes = 0;
     for (const { id } of sources) this.#unsure.set(id, error);
   }
@@ -217,7 +217,7 @@ export class RepairRound {
       }
       if (set !== undefined) {
         hasCopied = true;
-        this.#copies.push({ set, createdAtMs: page.createdAtMs });
+        this.#repaired.push({ set, createdAtMs: page.createdAtMs });
         this.#copiedBytes += frameSizeBytes(set);
       }
       this.#series.done += page.scannedSeries;
@@ -250,11 +250,11 @@ export class RepairRound {
   }
 
   async #store(tenant: string): Promise<void> {
-    const copies = this.#copies;
-    if (copies.length === 0 || this.#deletions === undefined) return;
-    this.#copies = [];
+    const repaired = this.#repaired;
+    if (repaired.length === 0 || this.#deletions === undefined) return;
+    this.#repaired = [];
     this.#copiedBytes = 0;
-    await this.#deps.store.store(tenant, copies, this.#deletions, () => this.#pause());
+    await this.#deps.store.store(tenant, repaired, this.#deletions, () => this.#pause());
     this.#workingSinceMs = this.#deps.clock.monotonicMs();
   }
 

@@ -5,7 +5,7 @@ import { maxOf } from "../../base/arrays.ts";
 import type { Clock } from "../../base/clock.ts";
 import { OpError } from "../../base/errors.ts";
 import { inclusive, overlaps } from "../../base/time-range.ts";
-import { pause } from "../../base/turns.ts";
+import { pause } from "../../base/time-slicer.ts";
 import { ulidTimeMs } from "../../base/ulid.ts";
 import { RingKeyHasher } from "../../kernel/host/series-id.ts";
 import type { LimitsSource } from "../../model/limits.ts";

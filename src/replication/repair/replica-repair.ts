@@ -16,7 +16,6 @@ import type { RingMember } from "../ring-member.ts";
 import type { RepairState } from "../state/repair.ts";
 import { stateOf } from "../state.ts";
 import { mayBeQuorum, quorumOf, quorumsSince } from "../write-quorums.ts";
-import { CopyStore, type CopyStoreDependencies } from "./copy-store.ts";
 import { ExemplarOwners } from "./exemplar-owners.ts";
 import { ownedKeyRanges } from "./key-ranges.ts";
 import type { ExemplarStore } from "./local-data.ts";
@@ -32,6 +31,7 @@ import { MissingSamples } from "./missing-samples.ts";
 import type { RepairOptions } from "./options.ts";
 import { RepairRound } from "./repair-round.ts";
 import { RepairStateFile } from "./repair-state.ts";
+import { RepairedSampleStore, type RepairedSampleStoreDependencies } from "./repaired-samples.ts";
 
 const CLOCK_LEAD_MAX_MS = 3_600_000;
 const TICK_MS = 500;
@@ -42,7 +42,7 @@ const BREAKER_MS = 10_000;
 const RETRY_MIN_MS = 2000;
 const RETRY_MAX_MS = 60_000;
 
-export interface ReplicaRepairDependencies extends CopyStoreDependencies {
+export interface ReplicaRepairDependencies extends RepairedSampleStoreDependencies {
   readonly ring: SafetyRing & Pick<RingWatch, "shard">;
   /** Changes with the shard size of any tenant. */
   readonly shardSizes: () => string;
@@ -65,7 +65,7 @@ export class ReplicaRepair {
   readonly #options: RepairOptions;
   readonly #deps: ReplicaRepairDependencies;
   readonly #state: RepairStateFile;
-  readonly #store: CopyStore;
+  readonly #store: RepairedSampleStore;
   readonly #exemplarOwners = new ExemplarOwners();
   #missing: MissingSamples | undefined;
   /** Peers that have no sample which this ingester is known to have missed. */
@@ -94,7 +94,7 @@ export class ReplicaRepair {
     this.#options = options;
     this.#deps = deps;
     this.#state = new RepairStateFile(options.directory, deps.files, deps.logger);
-    this.#store = new CopyStore(options.directory, deps);
+    this.#store = new RepairedSampleStore(options.directory, deps);
   }
 
   /** Call before the instance becomes ACTIVE, so that it never looks complete too early. */

@@ -118,14 +118,14 @@ export const INGESTER_CALLS: Calls<IngesterClient> = {
     request: {
       forTenant: true,
       encode: ([tenant, request]) => {
-        const { matchers, names, activeSinceMs, valuesMax, sizeMaxBytes, signal, share } = request;
+        const { matchers, names, activeSinceMs, valuesMax, sizeMaxBytes, signal, budget } = request;
         const deleted = request.deleted?.map((one) => ({
           ...one,
           matchers: matchersOf(one.matchers),
         }));
         const fields = { names, activeSinceMs, deleted, valuesMax, sizeMaxBytes };
         const body = JSON.stringify({ matchers: matchersOf(matchers), ...fields });
-        return { tenant, body, signal, share };
+        return { tenant, body, signal, budget };
       },
       decode: ({ tenant, body, signal }) => [
         tenant,
@@ -135,7 +135,7 @@ export const INGESTER_CALLS: Calls<IngesterClient> = {
     response: {
       format: "json",
       encode: statisticsResponse,
-      decode: (response, share) => perform(decodeStatisticsInSteps(bodyOf(response)), share),
+      decode: (response, budget) => perform(decodeStatisticsInSteps(bodyOf(response)), budget),
     },
   },
   lastSamples: {
@@ -154,7 +154,7 @@ export const INGESTER_CALLS: Calls<IngesterClient> = {
         bytes: new Uint8Array(buffer, byteOffset, byteLength),
         preamble: "",
       }),
-      decode: (response, _share, [, frame]) => lastSamplesOf(bodyOf(response), frame),
+      decode: (response, _budget, [, frame]) => lastSamplesOf(bodyOf(response), frame),
     },
   },
   lateSamples: {

@@ -163,7 +163,7 @@ const LABELS_QUERY: RequestCodec<[string, LabelsQuery, AbortSignal]> = {
 const LIST: ResponseCodec<ListResult<string>> = {
   format: "json",
   encode: (list) => listResponse(list.items, { key: "items", rest: statusOf(list) }),
-  decode: (response, share) => perform(decodeList(bodyOf(response)), share),
+  decode: (response, budget) => perform(decodeList(bodyOf(response)), budget),
 };
 
 /** The querier fills in stats of its own, which the client adds to its caller's. */
@@ -195,7 +195,7 @@ export const QUERIER_CALLS: Calls<RemoteQuerier> = {
         bytes: body,
         preamble: JSON.stringify({ warnings, infos, stats: plain(stats) }),
       }),
-      decode: (response, _share, [, , , stats]) => {
+      decode: (response, _budget, [, , , stats]) => {
         const preamble = parsed("response", queryPreamble, preambleOf(response));
         addChildStats(stats, preamble.stats);
         return { warnings: preamble.warnings, infos: preamble.infos, body: bodyOf(response) };
@@ -227,7 +227,7 @@ export const QUERIER_CALLS: Calls<RemoteQuerier> = {
         bytes,
         preamble: JSON.stringify({ format, stats: plain(stats) }),
       }),
-      decode: (response, _share, [, , , stats]) => {
+      decode: (response, _budget, [, , , stats]) => {
         const preamble = parsed("response", readPreamble, preambleOf(response));
         addChildStats(stats, preamble.stats);
         return { format: preamble.format, bytes: bodyOf(response) };

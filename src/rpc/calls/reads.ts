@@ -63,14 +63,14 @@ interface ReadRequests<More> {
 export function readRequests<More>(more: MoreFields<More>): ReadRequests<More> {
   const encode = (
     tenant: string,
-    request: Pick<MatchRequest, "signal" | "share"> & More,
+    request: Pick<MatchRequest, "signal" | "budget"> & More,
     peer: Peer,
     fields: object,
   ): EncodedRequest => ({
     tenant,
     body: JSON.stringify({ ...fields, ...more.encode(request, peer) }),
     signal: request.signal,
-    share: request.share,
+    budget: request.budget,
   });
   const decode = <Request>(schema: z.ZodType<Request>, { body, signal }: RpcCall) => ({
     ...parsed("request", schema, body),
@@ -136,7 +136,7 @@ function matchFields(request: MatchRequest): object {
 export const SERIES_SET: ResponseCodec<EncodedSeriesSet> = {
   format: "series",
   encode: (set) => ({ kind: "series", set }),
-  decode: (response, share) => perform(seriesInSteps(response), share),
+  decode: (response, budget) => perform(seriesInSteps(response), budget),
 };
 
 const warned = z.object({ warnings: texts.optional() });
@@ -151,7 +151,7 @@ export function withWarningsOf(preamble: Buffer, set: EncodedSeriesSet): Encoded
 export const STRING_LIST: ResponseCodec<string[]> = {
   format: "json",
   encode: (items) => listResponse(items),
-  decode: (response, share) => perform(decodeList(bodyOf(response)), share),
+  decode: (response, budget) => perform(decodeList(bodyOf(response)), budget),
 };
 
 function* decodeList(body: Buffer): Work<string[]> {

@@ -19,8 +19,8 @@ const REQUESTS = readRequests<object>({
 const SERIES_WITH_WARNINGS: ResponseCodec<EncodedSeriesSet> = {
   format: "series",
   encode: (set) => ({ kind: "series", set, preamble: JSON.stringify({ warnings: set.warnings }) }),
-  decode: async (response, share, args) =>
-    withWarningsOf(preambleOf(response), await SERIES_SET.decode(response, share, args)),
+  decode: async (response, budget, args) =>
+    withWarningsOf(preambleOf(response), await SERIES_SET.decode(response, budget, args)),
 };
 
 export const SIDECAR_CALLS: Calls<Queryable> = {

@@ -35,8 +35,8 @@ const SERIES: ResponseCodec<BlocksResponse<EncodedSeriesSet>> = {
     set,
     preamble: JSON.stringify({ blocks, failures, cost, tombstones, warnings: set.warnings }),
   }),
-  decode: async (response, share) => {
-    const set = await perform(seriesInSteps(response), share);
+  decode: async (response, budget) => {
+    const set = await perform(seriesInSteps(response), budget);
     const preamble = preambleOf(response);
     return { ...parsed("response", blocksRead, preamble), answer: withWarningsOf(preamble, set) };
   },
@@ -46,7 +46,7 @@ const LIST: ResponseCodec<BlocksResponse<string[]>> = {
   format: "json",
   encode: ({ answer, blocks, failures, cost, tombstones }) =>
     listResponse(answer, { key: "answer", rest: { blocks, failures, cost, tombstones } }),
-  decode: (response, share) => perform(decodeList(bodyOf(response)), share),
+  decode: (response, budget) => perform(decodeList(bodyOf(response)), budget),
 };
 
 export const STORE_GATEWAY_CALLS: Calls<StoreGatewayClient> = {

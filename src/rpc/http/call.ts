@@ -2,7 +2,7 @@
  * The declaration of a call between members. `routesOf` derives its server from it, and `connect`
  * its client. The declarations are in src/rpc/calls; docs/internals/rpc.md says how to add one.
  */
-import type { Share } from "../../base/work.ts";
+import type { RequestBudget } from "../../base/work.ts";
 import type { RpcClientOptions } from "./options.ts";
 import type { Peer } from "./peer-error.ts";
 import { PROTOCOL_VERSION } from "./protocol.ts";
@@ -50,7 +50,7 @@ export interface EncodedRequest {
   readonly body: Uint8Array | string;
   readonly signal?: AbortSignal | undefined;
   /** Reserves memory for the response. If that has to wait the call is repeated, so it must be a read. */
-  readonly share?: Share | undefined;
+  readonly budget?: RequestBudget | undefined;
   /** The quorum depends on this push, so it passes an open circuit breaker. */
   readonly isNeeded?: boolean | undefined;
 }
@@ -59,10 +59,10 @@ export interface EncodedRequest {
 export interface ResponseCodec<Result, Args = unknown> {
   readonly format: "json" | "bytes" | "series";
   readonly encode: (result: Result, args: Args) => RouteResponse;
-  /** `share` is the request's, for decoding a large response in steps. */
+  /** `budget` is the request's, for decoding a large response in steps. */
   readonly decode: (
     response: RpcResponse,
-    share: Share | undefined,
+    budget: RequestBudget | undefined,
     args: Args,
   ) => Result | Promise<Result>;
 }

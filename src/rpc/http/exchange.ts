@@ -4,8 +4,8 @@ import { once } from "node:events";
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { OpError } from "../../base/errors.ts";
 import { freeLargeBytes } from "../../base/free-bytes.ts";
-import type { Turns } from "../../base/turns.ts";
-import type { Share } from "../../base/work.ts";
+import type { TimeSlicer } from "../../base/time-slicer.ts";
+import type { RequestBudget } from "../../base/work.ts";
 import { answerFor, type ErrorAnswer } from "../../http/errors.ts";
 import { lengthOf } from "../../http/long-body.ts";
 import type { EncodedSeriesSet } from "../../storage/encoded-series.ts";
@@ -48,13 +48,13 @@ export function readBody(request: IncomingMessage): Promise<Buffer | undefined> 
 export async function sendResponse(
   response: ServerResponse,
   result: RouteResponse,
-  share: Share,
+  budget: RequestBudget,
   hold: (parts: readonly ArrayBufferView[]) => void,
 ): Promise<void> {
   if (result.kind === "done") response.writeHead(204).end();
   else if (result.kind === "json") sendText(response, 200, result.text);
   else if (result.kind === "list") {
-    const parts = await share.run(encodeListResponse(result));
+    const parts = await budget.run(encodeListResponse(result));
     hold(parts);
     sendParts(response, parts);
   } else if (result.kind === "bytes") {
@@ -71,14 +71,14 @@ export async function sendResponse(
  * pending write refers to its buffers.
  */
 export function holdResponse(
-  turns: Turns,
+  slicer: TimeSlicer,
   { forTenant, ownsResponse }: RpcRoute,
   tenant: string,
   parts: readonly ArrayBufferView[],
 ): (isSent: boolean) => void {
   const sizeBytes = parts.reduce((sum, { byteLength }) => sum + byteLength, 0);
   // Only a querier is called for several tenants.
-  const release = turns.hold(tenant, sizeBytes, forTenant === "several" ? "queries" : "peers");
+  const release = slicer.hold(tenant, sizeBytes, forTenant === "several" ? "queries" : "peers");
   return (isSent) => {
     if (isSent && ownsResponse === true) freeLargeBytes(parts);
     release();

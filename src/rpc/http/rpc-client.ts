@@ -66,7 +66,7 @@ export function connect<Api>(
         const status = response.kind === "series" ? 200 : response.status;
         outcome = `${Math.trunc(status / 100)}xx`;
         if (response.kind === "bytes" && status >= 300) throw failureOf(peer, response);
-        return await call.response.decode(response, request.share, args);
+        return await call.response.decode(response, request.budget, args);
       } catch (error) {
         if (error instanceof OpError && error.code === "canceled") outcome = "cancel";
         throw withPeer(error, peer);
@@ -118,10 +118,10 @@ function transportOf(
   const streams = new OutgoingStreams(http.peer, { ...options, ...target, isExclusive }, clock);
   return {
     connections: streams,
-    send: ({ tenant = "", body, signal, share }) => {
+    send: ({ tenant = "", body, signal, budget }) => {
       const bytes = typeof body === "string" ? Buffer.from(body) : body;
       return isExclusive
-        ? retryForMemory(share, (admit) => streams.call(tenant, bytes, signal, admit))
+        ? retryForMemory(budget, (admit) => streams.call(tenant, bytes, signal, admit))
         : streams.call(tenant, bytes);
     },
   };

@@ -7,7 +7,7 @@ import type { Dispatcher, Pool } from "undici";
 import type { Clock, Timer } from "../../base/clock.ts";
 import { OpError } from "../../base/errors.ts";
 import { type Admit, retryForMemory } from "../../base/retry-for-memory.ts";
-import type { Share } from "../../base/work.ts";
+import type { RequestBudget } from "../../base/work.ts";
 import { TENANT_HEADER } from "../../http/tenancy.ts";
 import { SeriesSetReceiver } from "../../storage/series-set-frame.ts";
 import { abortReason } from "./abort-reason.ts";
@@ -46,7 +46,7 @@ export interface OutgoingCall {
    * Reserves memory for the response. If that has to wait the call is repeated, so it must be a
    * read.
    */
-  readonly share?: Share | undefined;
+  readonly budget?: RequestBudget | undefined;
 }
 
 export interface BytesResponse {
@@ -93,7 +93,7 @@ export class RpcConnection {
    * Resolves for a response of any status. Rejects with an OpError if there is none, or on abort.
    */
   call(call: OutgoingCall): Promise<RpcResponse> {
-    return retryForMemory(call.share, (admit) => this.#dispatch(call, admit));
+    return retryForMemory(call.budget, (admit) => this.#dispatch(call, admit));
   }
 
   #dispatch(call: OutgoingCall, admit: Admit): Promise<RpcResponse> {

@@ -15,7 +15,7 @@ import { Bag } from "../../base/bag.ts";
 import type { Clock } from "../../base/clock.ts";
 import { OpError } from "../../base/errors.ts";
 import type { Logger } from "../../base/logger.ts";
-import { Turns } from "../../base/turns.ts";
+import { TimeSlicer } from "../../base/time-slicer.ts";
 import { lingerAfter } from "../../http/body.ts";
 import { listenError } from "../../http/listen-error.ts";
 import type { HttpMetrics, RouteMetrics } from "../../http/metrics.ts";
@@ -45,7 +45,7 @@ type AnyServer = Server | TlsServer;
 
 export interface RpcServerDependencies {
   readonly clock: Clock;
-  readonly turns?: Turns | undefined;
+  readonly slicer?: TimeSlicer | undefined;
   readonly logger: Logger;
   readonly registry: Registry;
   /** Shared with the public server; calls are counted under Mimir's route names. */
@@ -91,7 +91,7 @@ const HEALTH: RpcRoute = {
 export class RpcServer {
   readonly #options: RpcServerOptions;
   readonly #clock: Clock;
-  readonly #turns: Turns;
+  readonly #slicer: TimeSlicer;
   readonly #logger: Logger;
   readonly #httpMetrics: Pick<HttpMetrics, "forRoute">;
   readonly #metrics: RpcServerMetrics;
@@ -111,7 +111,7 @@ export class RpcServer {
   constructor(options: RpcServerOptions, deps: RpcServerDependencies) {
     this.#options = options;
     this.#clock = deps.clock;
-    this.#turns = deps.turns ?? new Turns(deps.clock);
+    this.#slicer = deps.slicer ?? new TimeSlicer(deps.clock);
     this.#logger = deps.logger;
     this.#httpMetrics = deps.httpMetrics;
     this.#metrics = newRpcServerMetrics(deps.registry, () => this.#sockets.size);
@@ -226,7 +226,7 @@ export class RpcServer {
     );
     const stream = new IncomingStream(socket, head, {
       limiter: endpoint.limiter,
-      hold: (tenant, bytes) => holdResponse(this.#turns, endpoint.route, tenant, [bytes]),
+      hold: (tenant, bytes) => holdResponse(this.#slicer, endpoint.route, tenant, [bytes]),
       tenantOf: (name) => tenantOf(name, endpoint.route.forTenant === "several"),
       handle: (tenant, body) =>
         this.#handleOnStream(endpoint, { tenant, body, signal: gone.signal }),
@@ -311,12 +311,12 @@ export class RpcServer {
       if (response.destroyed) return;
       const hold = (parts: readonly ArrayBufferView[]): void => {
         if (response.destroyed) return;
-        const end = holdResponse(this.#turns, endpoint.route, tenant, parts);
+        const end = holdResponse(this.#slicer, endpoint.route, tenant, parts);
         let isSent = false;
         response.once("finish", () => (isSent = !request.socket.destroyed));
         response.once("close", () => end(isSent));
       };
-      await sendResponse(response, result, this.#turns.shareOf(tenant, gone.signal), hold);
+      await sendResponse(response, result, this.#slicer.budgetFor(tenant, gone.signal), hold);
     } catch (error) {
       this.#fail(error, call, response);
     } finally {

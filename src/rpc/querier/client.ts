@@ -1,6 +1,6 @@
 import type { Clock } from "../../base/clock.ts";
 import { OpError } from "../../base/errors.ts";
-import { Turns } from "../../base/turns.ts";
+import { TimeSlicer } from "../../base/time-slicer.ts";
 import { addChildStats, type QueryStats } from "../../query/stats.ts";
 import { QUERIER_CALLS, type RemoteQuerier, statsOfFailure } from "../calls/querier.ts";
 import type { RpcClientOptions } from "../http/options.ts";
@@ -16,15 +16,17 @@ export function connectQuerier(
   options: RpcClientOptions,
   deps: {
     readonly clock: Clock;
-    readonly turns?: Turns | undefined;
+    readonly slicer?: TimeSlicer | undefined;
     readonly metrics: CallMetrics;
   },
 ): QuerierClient {
-  const turns = deps.turns ?? new Turns(deps.clock);
+  const slicer = deps.slicer ?? new TimeSlicer(deps.clock);
   const client = connect(QUERIER_CALLS, { ...peer, component: "querier" }, options, {
     ...deps,
     intercept: (_call, request, send) =>
-      turns.withShare(request.tenant ?? "", request.signal, (share) => send({ ...request, share })),
+      slicer.withBudget(request.tenant ?? "", request.signal, (budget) =>
+        send({ ...request, budget }),
+      ),
   });
   return {
     ...client,

@@ -7,7 +7,7 @@ import type { FileSystem } from "../../base/file-system.ts";
 import type { Logger } from "../../base/logger.ts";
 import { ProcessMemory } from "../../base/process-memory.ts";
 import type { Random } from "../../base/random.ts";
-import { pause } from "../../base/turns.ts";
+import { pause } from "../../base/time-slicer.ts";
 import { newUlid } from "../../base/ulid.ts";
 import type { BucketIndex } from "../../blocks/bucket-index.ts";
 import type { BucketIndexes } from "../../blocks/bucket-indexes.ts";

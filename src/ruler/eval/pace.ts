@@ -1,6 +1,6 @@
 /** Splits the work on a rule's result into time slices. */
 import type { Clock } from "../../base/clock.ts";
-import { pause } from "../../base/turns.ts";
+import { pause } from "../../base/time-slicer.ts";
 import type { Work } from "../../base/work.ts";
 
 /** Awaited between series, so that a large result does not hold the thread. */

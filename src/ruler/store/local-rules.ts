@@ -39,7 +39,7 @@ interface File {
   readonly wantedBytes?: number;
 }
 
-interface Extras {
+interface LocalRulesDependencies {
   readonly logger?: Logger;
   readonly record?: MountRecord;
   readonly memory?: ProcessMemory | undefined;
@@ -75,7 +75,7 @@ export class LocalRules implements RuleSource {
     files: FileSystem,
     limits: LimitsSource,
     parser: RuleParser,
-    { logger, record, memory = new ProcessMemory() }: Extras = {},
+    { logger, record, memory = new ProcessMemory() }: LocalRulesDependencies = {},
   ) {
     this.#memory = memory;
     this.#mount = new MountWatch(files, directory, { record, isEdited: true });

@@ -99,8 +99,8 @@ export class BlockHeader {
   }
 
   /** Texts of `symbols`, which ascend, one behind the other. */
-  async texts(symbols: Uint32Array, { signal, share }: ReadContext = {}): Promise<Texts> {
-    const groups = await perform(this.#groupsOf(symbols), share);
+  async texts(symbols: Uint32Array, { signal, budget }: ReadContext = {}): Promise<Texts> {
+    const groups = await perform(this.#groupsOf(symbols), budget);
     let sizeBytes = 0;
     const offsets = new Uint32Array(symbols.length + 1);
     // A view per symbol would exhaust the heap at some ten million symbols.
@@ -124,9 +124,9 @@ export class BlockHeader {
           if (++at === symbols.length || (symbols[at] as number) >= first + this.#sampled) break;
         }
       },
-      { gapBytesMax: this.hasExactPlaces ? EXACT_GAP_BYTES_MAX : GAP_BYTES_MAX, signal, share },
+      { gapBytesMax: this.hasExactPlaces ? EXACT_GAP_BYTES_MAX : GAP_BYTES_MAX, signal, budget },
     );
-    await share?.reserve(2 * sizeBytes + 8 * symbols.length);
+    await budget?.reserve(2 * sizeBytes + 8 * symbols.length);
     const bytes = new Uint8Array(sizeBytes);
     let [group, to] = [-1, 0];
     const copying = inSteps(symbols.length, STEP_SYMBOLS, (first, last) => {
@@ -138,7 +138,7 @@ export class BlockHeader {
         offsets[i + 1] = to;
       }
     });
-    await perform(copying, share);
+    await perform(copying, budget);
     return { bytes, offsets };
   }
 

@@ -144,37 +144,37 @@ export class Block implements SeriesSource {
 
   /** As a head answers it: series in the order of their labels. */
   async select(request: SelectRequest): Promise<EncodedSeriesSet> {
-    const { share, hints } = request;
+    const { budget, hints } = request;
     const resolutionMs = windowMsOf(this.meta);
     const set = await this.#cachedSelection(request, withWholeWindows(request, resolutionMs));
     return resolutionMs === 0
       ? set
-      : await perform(queryWindows(set, resolutionMs, hints?.aggregates ?? MEAN), share);
+      : await perform(queryWindows(set, resolutionMs, hints?.aggregates ?? MEAN), budget);
   }
 
   async #cachedSelection(request: SelectRequest, range: TimeRange): Promise<EncodedSeriesSet> {
     const cache = this.#selections;
     if (cache === undefined) return (await this.#readSelection(request, range)).set;
-    const { limits, share } = request;
+    const { limits, budget } = request;
     const key = cache.keyOf(this.header, request);
     const known = cache.find(key, range);
     if (known === undefined) {
       const selection = await this.#readSelection(request, range);
-      await perform(cache.offer(key, range, selection), share);
+      await perform(cache.offer(key, range, selection), budget);
       return selection.set;
     }
-    const bytes = await perform(chunkBytesOf(known), share);
+    const bytes = await perform(chunkBytesOf(known), budget);
     const chunks = known.chunkByteLengths.length;
     checkSelectLimits({ series: known.seriesCount, chunks, bytes }, limits);
-    await share?.reserve(sizeBytesOf(known));
-    if (request.onLent === undefined) return await perform(copyOfSet(known), share);
+    await budget?.reserve(sizeBytesOf(known));
+    if (request.onLent === undefined) return await perform(copyOfSet(known), budget);
     request.onLent(known);
     return known;
   }
 
   async #readSelection(request: SelectRequest, range: TimeRange): Promise<Selection> {
-    const { limits, signal, share, labelsWanted } = request;
-    const context = { signal, share };
+    const { limits, signal, budget, labelsWanted } = request;
+    const context = { signal, budget };
     const found = await this.#selectRefs([request.matchers], context);
     const { shard } = request;
     const refs =
@@ -200,13 +200,13 @@ export class Block implements SeriesSource {
 
   /** As in Prometheus, times play no part in names and values of labels. */
   async labelNames(request: LabelsRequest): Promise<string[]> {
-    const { limit, signal, share } = request;
-    const context = { signal, share };
+    const { limit, signal, budget } = request;
+    const context = { signal, budget };
     const names = this.header.postings.names();
     const refs = await this.#selectListed(request, context);
     if (refs === undefined) return cut(names, limit);
     const { labels } = await this.#entries(refs, ALL_TIME, context);
-    const symbols = await perform(nameSymbols(labels), share);
+    const symbols = await perform(nameSymbols(labels), budget);
     const texts = await this.header.labelNames(symbols, context);
     const used = new Set([...symbols].map((symbol) => texts.get(symbol)));
     return cut(
@@ -216,8 +216,8 @@ export class Block implements SeriesSource {
   }
 
   async labelValues(name: string, request: LabelsRequest): Promise<string[]> {
-    const { limit, signal, share } = request;
-    const context = { signal, share };
+    const { limit, signal, budget } = request;
+    const context = { signal, budget };
     const refs = await this.#selectListed(request, context);
     const { postings } = this.header;
     if (refs !== undefined && refs.length * ENTRY_BYTES < postings.sizeBytes(name)) {
@@ -239,14 +239,14 @@ export class Block implements SeriesSource {
         sizeBytes += STRING_BYTES + value.length;
       });
       if (limit > 0 && values.length >= limit) break;
-      await share?.reserve(sizeBytes);
+      await budget?.reserve(sizeBytes);
     }
     return cut(values, limit);
   }
 
   async series(request: SeriesRequest): Promise<EncodedSeriesSet> {
-    const { seriesMax, limit = 0, signal, share } = request;
-    const context = { signal, share };
+    const { seriesMax, limit = 0, signal, budget } = request;
+    const context = { signal, budget };
     const refs = await this.#selectRefs(request.matcherSets, context);
     // Entries are in the order of labels.
     const wanted = { minTimeMs: request.minTimeMs, maxTimeMs: request.maxTimeMs, limit };
@@ -360,7 +360,7 @@ export class Block implements SeriesSource {
   async #valuesOf(name: string, refs: Uint32Array, context: ReadContext): Promise<string[]> {
     const entries = await this.#entries(refs, { ...ALL_TIME, labelsWanted: [name] }, context);
     const found = await readLabelTexts(this.header, entries, [name], context);
-    return await perform(valueTexts(found), context.share);
+    return await perform(valueTexts(found), context.budget);
   }
 
   /** Series that satisfy one of the sets; all for none. */
@@ -408,7 +408,7 @@ export class Block implements SeriesSource {
     const cutRefs = refs.filter((ref) => tombstones.has(ref));
     const left = (await this.#entries(cutRefs, { ...ALL_TIME, labelsWanted: [] }, context)).refs;
     if (left.length === cutRefs.length) return some;
-    const surviving = await perform(RefSet.of(left), context.share);
+    const surviving = await perform(RefSet.of(left), context.budget);
     return refs.filter((ref) => !tombstones.has(ref) || surviving.has(ref));
   }
 
@@ -417,14 +417,14 @@ export class Block implements SeriesSource {
     sets: readonly (readonly Matcher[])[],
     context: ReadContext,
   ): Promise<Uint32Array | undefined> {
-    const compiled = await perform(compileSetsInSteps(sets, this.#patterns), context.share);
+    const compiled = await perform(compileSetsInSteps(sets, this.#patterns), context.budget);
     const selectsAll = compiled.some((matchers) => matchers.every(({ matchesAll }) => matchesAll));
     if (selectsAll || sets.length === 0) return undefined;
     if (compiled.length === 1) return await selectSeries(this, compiled.flat(), context);
     const all = new RefSet(refEndOf(this.header));
     const tests = new MatcherTests();
     for (const matchers of compiled) all.add(await selectSeries(this, matchers, context, tests));
-    return await perform(all.toRefs(), context.share);
+    return await perform(all.toRefs(), context.budget);
   }
 
   /** With the hash that says which shard they are in. */

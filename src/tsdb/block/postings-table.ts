@@ -145,7 +145,7 @@ export class PostingsTable {
   async find(
     name: string,
     values: readonly string[],
-    { signal, share }: ReadContext = {},
+    { signal, budget }: ReadContext = {},
   ): Promise<PostingsPlace[]> {
     const samples = this.#names.get(name);
     if (samples === undefined) return [];
@@ -158,7 +158,7 @@ export class PostingsTable {
         groups.set(group, wanted.add(value));
       }
     });
-    await perform(grouping, share);
+    await perform(grouping, budget);
     const sorted = [...groups].sort(([a], [b]) => a - b);
     const found: PostingsPlace[][] = [];
     await readRanges(
@@ -174,7 +174,7 @@ export class PostingsTable {
           wanted.has(value),
         );
       },
-      { gapBytesMax: GAP_BYTES_MAX, signal, share },
+      { gapBytesMax: GAP_BYTES_MAX, signal, budget },
     );
     return found.flat();
   }
@@ -182,7 +182,7 @@ export class PostingsTable {
   /** All values of a name that begin with `prefix`, in byte order, in batches. */
   async *values(
     name: string,
-    { prefix = "", signal, share }: ReadContext & { prefix?: string | undefined } = {},
+    { prefix = "", signal, budget }: ReadContext & { prefix?: string | undefined } = {},
   ): AsyncGenerator<PostingsPlace[]> {
     const samples = this.#names.get(name);
     if (samples === undefined) return;
@@ -206,7 +206,7 @@ export class PostingsTable {
           if (place.value.startsWith(prefix)) places.push(place);
         }
       });
-      await perform(parsing, share);
+      await perform(parsing, budget);
       yield places;
       from = to;
     }

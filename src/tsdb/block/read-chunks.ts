@@ -62,17 +62,17 @@ export async function readChunks(
   refs: Float64Array,
   options: ChunkReadOptions = {},
 ): Promise<ReadChunks> {
-  const { signal, share, chunkBytesMax = Infinity, onBytes } = options;
+  const { signal, budget, chunkBytesMax = Infinity, onBytes } = options;
   const { guessedBytes, typicalBytes, runBytesMax } = options.hasDayChunks
     ? DAY_CHUNKS
     : SHORT_CHUNKS;
-  await share?.reserve(typicalBytes * refs.length);
+  await budget?.reserve(typicalBytes * refs.length);
   const gaps = new TimesGaps(segments);
   const chunks = await readStored(
     segments,
     refs,
     new ChunkColumns(refs.length, guessedBytes / 2, { gaps, onBytes, runBytesMax }),
-    { signal, share, guessBytes: Math.min(chunkBytesMax, guessedBytes) },
+    { signal, budget, guessBytes: Math.min(chunkBytesMax, guessedBytes) },
   );
   if (gaps.isEmpty) return chunks;
   const timesRefs = gaps.refs();
@@ -80,9 +80,9 @@ export async function readChunks(
     segments,
     timesRefs,
     new ChunkColumns(timesRefs.length, gaps.lengthBytesMax),
-    { signal, share, guessBytes: gaps.lengthBytesMax + FRAME_BYTES_MAX },
+    { signal, budget, guessBytes: gaps.lengthBytesMax + FRAME_BYTES_MAX },
   );
-  await perform(gaps.fill(chunks.data, timesRefs, times), share);
+  await perform(gaps.fill(chunks.data, timesRefs, times), budget);
   free(times.data);
   return chunks;
 }
@@ -97,7 +97,7 @@ async function readStored(
   result: ChunkColumns,
   options: StoredReadOptions,
 ): Promise<ReadChunks> {
-  const order = await performIfLong(ascending(refs), refs.length, options.share);
+  const order = await performIfLong(ascending(refs), refs.length, options.budget);
   for (let from = 0; from < order.length; ) {
     const segment = Math.floor((refs[order[from] as number] as number) / SEGMENT_REFS);
     // The first ref of the next segment.
@@ -125,14 +125,14 @@ async function readSegment(
   refs: Float64Array,
   order: Uint32Array,
   result: ChunkColumns,
-  { guessBytes, signal, share }: StoredReadOptions,
+  { guessBytes, signal, budget }: StoredReadOptions,
 ): Promise<void> {
   const begins = new Float64Array(order.length);
   const base = Math.floor((refs[order[0] as number] as number) / SEGMENT_REFS) * SEGMENT_REFS;
   const placing = inSteps(order.length, STEP_CHUNKS, (from, to) => {
     for (let i = from; i < to; i++) begins[i] = (refs[order[i] as number] as number) - base;
   });
-  await performIfLong(placing, order.length, share);
+  await performIfLong(placing, order.length, budget);
   const last = begins.at(-1) ?? 0;
   if (last >= source.sizeBytes) {
     throw new CorruptionError("the index refers to a chunk past the end of the segment", {
@@ -153,7 +153,7 @@ async function readSegment(
     source,
     frames,
     (i, reader, end) => result.add(order[i] as number, reader, end),
-    { signal, share, onVisited: (bytes) => result.release(bytes) },
+    { signal, budget, onVisited: (bytes) => result.release(bytes) },
   );
 }
 

@@ -50,7 +50,7 @@ export async function readFrames(
       ends[i] = Math.min(begin + guessBytes, next > begin ? next : end, end);
     }
   });
-  await performIfLong(guessing, begins.length, context.share);
+  await performIfLong(guessing, begins.length, context.budget);
   const long: { readonly index: number; readonly end: number }[] = [];
   const size = Math.min(STEP_RANGES, begins.length);
   const columns = new Uint32Array(3 * size);

@@ -1,6 +1,6 @@
 import type { ByteSource } from "../../base/byte-source.ts";
 import { mapConcurrently } from "../../base/map-concurrently.ts";
-import { inSteps, perform, type Share, type Work } from "../../base/work.ts";
+import { inSteps, perform, type RequestBudget, type Work } from "../../base/work.ts";
 
 /** Ranges that lie at most so far apart are read together: a request to object storage costs more than the bytes between. */
 const GAP_BYTES_MAX = 512 * 1024;
@@ -14,7 +14,7 @@ const STEP_BYTES = 128 * 1024;
 /** Whose read it is. Without a share, nothing pauses but the reads themselves. */
 export interface ReadContext {
   readonly signal?: AbortSignal | undefined;
-  readonly share?: Share | undefined;
+  readonly budget?: RequestBudget | undefined;
 }
 
 export interface ReadOptions extends ReadContext {
@@ -44,9 +44,9 @@ export interface ReadPart {
 export function performIfLong<Result>(
   work: Work<Result>,
   items: number,
-  share: Share | undefined,
+  budget: RequestBudget | undefined,
 ): Promise<Result> | Result {
-  return perform(work, items > STEP_RANGES ? share : undefined);
+  return perform(work, items > STEP_RANGES ? budget : undefined);
 }
 
 /** Reads many ranges in few requests, a bounded number at a time, which are answered in any order. One may be visited in several parts. */
@@ -57,11 +57,11 @@ export async function readParts(
   options: ReadOptions = {},
 ): Promise<void> {
   const planning = planReads(ranges, options);
-  const reads = await performIfLong(planning, ranges.count, options.share);
+  const reads = await performIfLong(planning, ranges.count, options.budget);
   const read = async ({ begin, end, from, to }: Read): Promise<void> => {
     options.signal?.throwIfAborted();
     const bytes = await source.read(begin, end - begin, options.signal);
-    await perform(visitInSteps(ranges, { bytes, begin, from, to }, visit), options.share);
+    await perform(visitInSteps(ranges, { bytes, begin, from, to }, visit), options.budget);
     options.onVisited?.(bytes);
   };
   await (reads.length === 1 ? read(reads[0] as Read) : mapConcurrently(reads, READS_AT_ONCE, read));

@@ -73,7 +73,7 @@ export async function selectSeries(
   let refs: Uint32Array | undefined;
   for (const [index, ranges] of all.entries()) {
     const found = small.get(ranges) ?? (await readUnion(block, ranges, context));
-    refs = await perform(combine(refs, found, index < required.length), context.share);
+    refs = await perform(combine(refs, found, index < required.length), context.budget);
     if (refs.length === 0) break;
   }
   return refs ?? new Uint32Array(0);
@@ -151,16 +151,16 @@ async function rangesOf(
   tests: MatcherTests,
   context: ReadContext,
 ): Promise<PostingsRanges> {
-  const { signal, share } = context;
+  const { signal, budget } = context;
   const isExcluding = matcher.matchesEmpty;
   const literals = isExcluding ? matcher.rejectedLiterals : matcher.literals;
   if (literals) return new PostingsRanges(await postings.find(matcher.name, literals, context));
   const ranges = new PostingsRanges();
   const prefix = isExcluding ? undefined : matcher.prefix;
-  for await (const batch of postings.values(matcher.name, { prefix, signal, share })) {
+  for await (const batch of postings.values(matcher.name, { prefix, signal, budget })) {
     tests.add(matcher, batch.length);
     const values = batch.map(({ value }) => value);
-    const found = await perform(matching(matcher, values, !isExcluding), share);
+    const found = await perform(matching(matcher, values, !isExcluding), budget);
     for (const index of found) ranges.add(batch[index] as PostingsPlace);
   }
   return ranges;

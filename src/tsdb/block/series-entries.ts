@@ -109,7 +109,7 @@ export async function readSeriesEntries(
     const sizeBefore = decoder.sizeBytes;
     await readBatch({ index, toc: header.toc }, batch, decoder, context);
     // The columns double, and labels are copied once more with their own symbols.
-    await context.share?.reserve(2 * (decoder.sizeBytes - sizeBefore));
+    await context.budget?.reserve(2 * (decoder.sizeBytes - sizeBefore));
     if (filter.goOn?.(decoder.found) === false || decoder.isFull) break;
   }
   return decoder.finish();
@@ -150,7 +150,7 @@ async function readBatch(
       decoder.add(refs[i] as number, reader, ends[i] as number);
     }
   });
-  await perform(decoding, context.share);
+  await perform(decoding, context.budget);
 }
 
 class EntryDecoder {

@@ -23,7 +23,10 @@ export async function readLabelTexts(
   const { labels, labelOffsets } = entries.hasUnknownNames
     ? await keepWanted(header, entries, new Set(labelsWanted), context)
     : entries;
-  const { symbols, renamed } = await perform(renumbered(labels, header.symbolCount), context.share);
+  const { symbols, renamed } = await perform(
+    renumbered(labels, header.symbolCount),
+    context.budget,
+  );
   const { bytes, offsets } = await header.texts(symbols, context);
   return { symbolBytes: bytes, symbolOffsets: offsets, labelOffsets, labels: renamed };
 }
@@ -34,7 +37,10 @@ async function keepWanted(
   wanted: ReadonlySet<string>,
   context: ReadContext,
 ): Promise<{ labels: Uint32Array; labelOffsets: Uint32Array }> {
-  const names = await header.labelNames(await perform(nameSymbols(labels), context.share), context);
+  const names = await header.labelNames(
+    await perform(nameSymbols(labels), context.budget),
+    context,
+  );
   const wantedSymbols = new Set<number>();
   for (const [symbol, name] of names) if (wanted.has(name)) wantedSymbols.add(symbol);
   const kept = new Uint32Array(labels.length);
@@ -53,7 +59,7 @@ async function keepWanted(
       offsets[series + 1] = count;
     }
   });
-  await perform(keeping, context.share);
+  await perform(keeping, context.budget);
   return { labels: kept.subarray(0, 2 * count), labelOffsets: offsets };
 }
 

@@ -1,7 +1,7 @@
 /** Finds the head chunks of a read whose checksum is wrong, and reports each as a loss once. */
 import { CorruptionError } from "../../base/errors.ts";
 import { freeBytes } from "../../base/free-bytes.ts";
-import { inSteps, perform, type Share, type Work } from "../../base/work.ts";
+import { inSteps, perform, type RequestBudget, type Work } from "../../base/work.ts";
 import { damagedRecords } from "../../kernel/host/crc32c.ts";
 import { FRAME_HEADER_BYTES, FRAME_TRAILER_BYTES } from "./format.ts";
 import { type ByteRanges, IN_TAIL, type RangeBytes } from "./range-reader.ts";
@@ -27,12 +27,16 @@ export class CorruptChunks {
    * The indices of the ranges to leave out. A read that finds a new one fails instead, because its caller still takes this
    * replica for complete.
    */
-  async check(ranges: ByteRanges, read: RangeBytes, share: Share | undefined): Promise<number[]> {
+  async check(
+    ranges: ByteRanges,
+    read: RangeBytes,
+    budget: RequestBudget | undefined,
+  ): Promise<number[]> {
     const corrupt: number[] = [];
-    const order = await perform(inFileOrder(ranges, read), share);
+    const order = await perform(inFileOrder(ranges, read), budget);
     const step = (from: number, to: number): void =>
       findCorrupt(ranges, read, order.subarray(from, to), corrupt);
-    await perform(inSteps(order.length, STEP_CHUNKS, step), share);
+    await perform(inSteps(order.length, STEP_CHUNKS, step), budget);
     corrupt.sort((left, right) => left - right);
     const found = corrupt
       .map((at) => ({

@@ -4,7 +4,7 @@ import type { Clock, Timer } from "../../base/clock.ts";
 import { errorMessage, OpError } from "../../base/errors.ts";
 import type { FileHandle, FileSystem } from "../../base/file-system.ts";
 import type { Logger } from "../../base/logger.ts";
-import type { Share } from "../../base/work.ts";
+import type { RequestBudget } from "../../base/work.ts";
 import { DataRemover } from "../data-remover.ts";
 import { PendingBytes } from "../wal/pending-bytes.ts";
 import { CorruptChunks } from "./corrupt-chunks.ts";
@@ -217,9 +217,9 @@ export class HeadChunkFiles {
    * The bytes of many ranges, from disk and from memory, with `tailBytes` of room behind them for the caller's own.
    * Checksums are not verified: see `readChunks`.
    */
-  async readRanges(ranges: ByteRanges, tailBytes = 0, share?: Share): Promise<RangeBytes> {
+  async readRanges(ranges: ByteRanges, tailBytes = 0, budget?: RequestBudget): Promise<RangeBytes> {
     const { metrics } = this.#deps;
-    const { reads, bytes, ...read } = await readRanges(ranges, this.#source, tailBytes, share);
+    const { reads, bytes, ...read } = await readRanges(ranges, this.#source, tailBytes, budget);
     metrics.reads.inc(reads);
     metrics.readBytes.inc(bytes);
     return read;
@@ -229,10 +229,10 @@ export class HeadChunkFiles {
   async readChunks(
     chunks: ByteRanges,
     tailBytes: number,
-    share: Share | undefined,
+    budget: RequestBudget | undefined,
   ): Promise<RangeBytes & { readonly corrupt: readonly number[] }> {
-    const read = await this.readRanges({ ...chunks, withFrames: true }, tailBytes, share);
-    return { ...read, corrupt: await this.#corrupt.check(chunks, read, share) };
+    const read = await this.readRanges({ ...chunks, withFrames: true }, tailBytes, budget);
+    return { ...read, corrupt: await this.#corrupt.check(chunks, read, budget) };
   }
 
   /** All that was appended before the call is written (not synced); throws "head-chunks-blocked" if it cannot be. */

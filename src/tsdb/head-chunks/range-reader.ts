@@ -5,7 +5,7 @@ import { CorruptionError } from "../../base/errors.ts";
 import type { FileHandle } from "../../base/file-system.ts";
 import { freeBytes } from "../../base/free-bytes.ts";
 import { copyText } from "../../base/text-column.ts";
-import { finish, inSteps, type Share, type Work } from "../../base/work.ts";
+import { finish, inSteps, type RequestBudget, type Work } from "../../base/work.ts";
 import { FRAME_HEADER_BYTES, FRAME_TRAILER_BYTES } from "./format.ts";
 import { type PlannedRead, ReadPlan } from "./read-plan.ts";
 
@@ -78,9 +78,9 @@ export async function readRanges(
   ranges: ByteRanges,
   source: RangeSource,
   tailBytes: number,
-  share: Share | undefined,
+  budget: RequestBudget | undefined,
 ): Promise<RangeBytes & ReadCount> {
-  return await new RangeReading(ranges, source, tailBytes).run(share);
+  return await new RangeReading(ranges, source, tailBytes).run(budget);
 }
 
 class RangeReading {
@@ -111,9 +111,9 @@ class RangeReading {
     this.#starts = new Uint32Array(this.#count);
   }
 
-  async run(share: Share | undefined): Promise<RangeBytes & ReadCount> {
+  async run(budget: RequestBudget | undefined): Promise<RangeBytes & ReadCount> {
     const planning = this.#plan();
-    await this.#readAll(share === undefined ? finish(planning) : await share.run(planning));
+    await this.#readAll(budget === undefined ? finish(planning) : await budget.run(planning));
     const bytes = this.#reads.reduce((sum, { planned }) => sum + planned.end - planned.begin, 0);
     return { data: this.#data, starts: this.#starts, reads: this.#reads.length, bytes };
   }

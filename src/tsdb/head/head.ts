@@ -456,10 +456,10 @@ export class Head {
   }
 
   async labelStatistics(request: LabelStatisticsRequest): Promise<LabelStatistics> {
-    const [kernel, { share, deleted = [] }] = [this.#kernel, request];
-    const census = await perform(this.census(request.activeSinceMs ?? -Infinity), share);
+    const [kernel, { budget, deleted = [] }] = [this.#kernel, request];
+    const census = await perform(this.census(request.activeSinceMs ?? -Infinity), budget);
     const matcherSets = [request, ...deleted].map(({ matchers }) => matchers);
-    const { labels, deletedCount } = await this.#read({ matcherSets, share }, (reader, sets) =>
+    const { labels, deletedCount } = await this.#read({ matcherSets, budget }, (reader, sets) =>
       labelStatistics(reader, sets, request),
     );
     return {
@@ -479,14 +479,14 @@ export class Head {
   }
 
   async #read<Result>(
-    { matcherSets, share }: Pick<MatchRequest, "matcherSets" | "share">,
+    { matcherSets, budget }: Pick<MatchRequest, "matcherSets" | "budget">,
     read: (reader: HeadReader, sets: MatcherSets) => Work<Result>,
   ): Promise<Result> {
     const [{ reader }, patterns] = [this.#kernel, this.#patterns];
     function* work(): Work<Result> {
       return yield* read(reader, yield* compileSetsInSteps(matcherSets, patterns));
     }
-    return share === undefined ? finish(work()) : await this.reads.track(share.run(work()));
+    return budget === undefined ? finish(work()) : await this.reads.track(budget.run(work()));
   }
 }
 

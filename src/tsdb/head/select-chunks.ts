@@ -1,6 +1,6 @@
 import { OpError } from "../../base/errors.ts";
 import { freeBytes } from "../../base/free-bytes.ts";
-import { copyBytes, finish, perform, type Share, type Work } from "../../base/work.ts";
+import { copyBytes, finish, perform, type RequestBudget, type Work } from "../../base/work.ts";
 import type { CollectedSeries } from "../../kernel/host/collected-series.ts";
 import type { CollectFailure, HeadReader } from "../../kernel/host/head-reader.ts";
 import type { CompiledMatcher } from "../../model/compiled-matcher.ts";
@@ -25,9 +25,9 @@ export async function selectChunks(
   matchers: Work<readonly CompiledMatcher[]>,
   request: SelectRequest,
 ): Promise<EncodedSeriesSet> {
-  const { share } = request;
-  const found = await perform(collectMatching(reader, matchers, request), share);
-  return found === undefined ? emptySeriesSet() : await withClosedChunks(files, found, share);
+  const { budget } = request;
+  const found = await perform(collectMatching(reader, matchers, request), budget);
+  return found === undefined ? emptySeriesSet() : await withClosedChunks(files, found, budget);
 }
 
 /** For a few refs: the files are opened in the same tick. */
@@ -85,13 +85,13 @@ function* hasClosed(chunkFiles: Uint32Array): Work<boolean> {
 async function withClosedChunks(
   files: HeadChunkFiles,
   { series: { chunkFiles, ...set }, hasClosedChunks }: Found,
-  share: Share | undefined,
+  budget: RequestBudget | undefined,
 ): Promise<EncodedSeriesSet> {
   if (!hasClosedChunks) return set;
   const { chunkByteOffsets: offsets, chunkByteLengths: lengths, data: tail } = set;
   const ranges = { files: chunkFiles, offsets, lengths };
-  const { data, starts, corrupt } = await files.readChunks(ranges, tail.length, share);
-  await perform(copyBytes(tail, data, data.length - tail.length), share);
+  const { data, starts, corrupt } = await files.readChunks(ranges, tail.length, budget);
+  await perform(copyBytes(tail, data, data.length - tail.length), budget);
   freeBytes([chunkFiles, offsets, tail]);
   const whole = { ...set, chunkByteOffsets: starts, data };
   return corrupt.length === 0 ? whole : leaveOutChunks(whole, new Set(corrupt));

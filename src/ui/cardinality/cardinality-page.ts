@@ -4,7 +4,7 @@ import type { FastifyRequest } from "fastify";
 import type { AnalysisCall, CardinalityAnalysis } from "../../api/cardinality-analysis.ts";
 import { limitOf, selectorOf } from "../../api/cardinality-parameters.ts";
 import { OpError } from "../../base/errors.ts";
-import type { Turns } from "../../base/turns.ts";
+import type { TimeSlicer } from "../../base/time-slicer.ts";
 import { ALL_TENANTS } from "../../http/auth/credentials-file.ts";
 import { endedWith } from "../../http/disconnect.ts";
 import { answerFor } from "../../http/errors.ts";
@@ -20,7 +20,7 @@ import { usageView } from "./usage-view.ts";
 
 export interface CardinalitySource extends TenancyOptions {
   readonly analysis: Pick<CardinalityAnalysis, "overview" | "growth" | "usage">;
-  readonly turns: Turns | undefined;
+  readonly slicer: TimeSlicer | undefined;
   /** Refuses requests while the process starts or stops. */
   readonly gate: TenantHook;
   readonly isCluster: boolean;
@@ -65,8 +65,8 @@ export function cardinalityHandler(frame: PageFrame, source: CardinalitySource):
     try {
       if (tenant === undefined) content = await tenantChoice(request, source);
       else {
-        const share = source.turns?.shareOf(tenant, gone.signal);
-        content = await view({ tenant, parameters, signal: gone.signal, share }, frame, source);
+        const budget = source.slicer?.budgetFor(tenant, gone.signal);
+        content = await view({ tenant, parameters, signal: gone.signal, budget }, frame, source);
       }
     } catch (error) {
       if (!(error instanceof OpError)) throw error;

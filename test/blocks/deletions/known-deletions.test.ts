@@ -12,7 +12,7 @@ import {
 import { registerDeletionRoutes } from "../../../src/blocks/deletions/routes.ts";
 import { WithoutDeleted } from "../../../src/blocks/deletions/without-deleted.ts";
 import { defaultConfig } from "../../../src/config/defaults.ts";
-import { DeletedExemplars } from "../../../src/querier/sources/extras/deleted-exemplars.ts";
+import { DeletedExemplars } from "../../../src/querier/sources/exemplars-metadata/deleted-exemplars.ts";
 import { deletedByMs, deletionState } from "../../../src/replication/deletion-state.ts";
 import { withState } from "../../../src/replication/state.ts";
 import { mayHoldTenant } from "../../../src/replication/tenant-filter.ts";

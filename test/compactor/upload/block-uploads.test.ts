@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { Registry } from "prom-client";
 import { SeededRandom } from "../../../src/base/random.ts";
 import { changeDeletions } from "../../../src/blocks/deletions/deletions-store.ts";
-import type { Workshop } from "../../../src/compactor/jobs/workshop.ts";
+import type { CompactionWorkers } from "../../../src/compactor/jobs/compaction-workers.ts";
 import { BlockUploads } from "../../../src/compactor/upload/block-uploads.ts";
 import { uploadMetrics } from "../../../src/compactor/upload/metrics.ts";
 import { registerUploadRoutes } from "../../../src/compactor/upload/routes.ts";
@@ -20,7 +20,7 @@ import { MemoryBucket } from "../../testkit/memory-bucket.ts";
 import { MemoryFileSystem } from "../../testkit/memory-file-system.ts";
 import { seriesSource } from "../../testkit/series-source.ts";
 import { settle, TestClock } from "../../testkit/test-clock.ts";
-import { DAY_MS, START_MS, workshopOn } from "../fixture.ts";
+import { DAY_MS, START_MS, workersOn } from "../fixture.ts";
 
 const ULID = "01HZZZZZZZZZZZZZZZZZZZZZZ0";
 const OTHER = "01HZZZZZZZZZZZZZZZZZZZZZZ1";
@@ -69,7 +69,7 @@ const random = new SeededRandom(1);
 
 interface Setting {
   readonly limits?: Partial<Limits>;
-  readonly workshop?: Partial<Workshop>;
+  readonly compactionWorkers?: Partial<CompactionWorkers>;
   readonly bucket?: MemoryBucket;
   readonly files?: MemoryFileSystem;
   readonly nowMs?: number;
@@ -90,7 +90,7 @@ function compactor(setting: Setting = {}) {
       ...{ bucket, clock, files, random, logger: SILENT, metrics: uploadMetrics(registry) },
       announce: async () => undefined,
       limits: { forTenant: () => limits, version: 1 },
-      workshop: { ...workshopOn(files), ...setting.workshop },
+      compactionWorkers: { ...workersOn(files), ...setting.compactionWorkers },
     },
   );
   const server = new HttpServer(HTTP_DEFAULTS, {
@@ -288,7 +288,7 @@ test("a damaged block does not count as existing", async () => {
 
 test("a file must be listed, have its size and fit on the disk", async () => {
   let freeBytes = 1e9;
-  const { call, stored } = compactor({ workshop: { freeBytes: async () => freeBytes } });
+  const { call, stored } = compactor({ compactionWorkers: { freeBytes: async () => freeBytes } });
   const index = FILES.get("index") as Buffer;
   await call("start", metaJson());
   for (const path of ["meta.json", "..%2Fx", "chunks/000002", ""]) {
@@ -341,11 +341,11 @@ test("without validation, finish still needs every file", async () => {
 
 for (const end of ["stops", "is killed"]) {
   test(`validations are limited, and another compactor resumes when one ${end}`, async () => {
-    const run: Workshop["run"] = (_task, signal) =>
+    const run: CompactionWorkers["run"] = (_task, signal) =>
       new Promise((_resolve, reject) =>
         signal.addEventListener("abort", () => reject(new Error("aborted"))),
       );
-    const first = compactor({ workshop: { run } });
+    const first = compactor({ compactionWorkers: { run } });
     await first.send();
     await first.send(metaJson(), OTHER);
     assert.equal(await first.call("finish"), "200");

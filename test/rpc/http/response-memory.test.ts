@@ -5,7 +5,7 @@ import { connect } from "node:net";
 import { test } from "node:test";
 import { Registry } from "prom-client";
 import { MemoryBudget, MemoryExhausted } from "../../../src/base/memory-budget.ts";
-import { Turns } from "../../../src/base/turns.ts";
+import { TimeSlicer } from "../../../src/base/time-slicer.ts";
 import { newQueryStats } from "../../../src/query/stats.ts";
 import { INGESTER_CALLS } from "../../../src/rpc/calls/ingester.ts";
 import { QUERIER_CALLS } from "../../../src/rpc/calls/querier.ts";
@@ -34,7 +34,7 @@ async function until(isSo: () => boolean): Promise<void> {
 
 function budgets(limitBytes = 100 * MIB) {
   const [queries, peers] = [new MemoryBudget({ limitBytes }), new MemoryBudget({ limitBytes })];
-  return { queries, peers, turns: new Turns(new TestClock(), { queries, peers }) };
+  return { queries, peers, slicer: new TimeSlicer(new TestClock(), { queries, peers }) };
 }
 
 /** An ingester and querier whose every response is large. */
@@ -51,7 +51,7 @@ async function largeMember() {
     return { ...one, chunkByteLengths: Uint32Array.of(SIZE), data: new Uint8Array(SIZE).fill(7) };
   };
   ingester.labelNames = async () => Array.from({ length: 32 }, () => "x".repeat(MIB));
-  const rpc = await RpcFixture.open(ingester, {}, own.turns);
+  const rpc = await RpcFixture.open(ingester, {}, own.slicer);
   const query: RpcRoute = {
     ...{ method: "POST", path: pathOf(QUERIER_CALLS.query), operation: "query" },
     ...{ forTenant: "several", isStreamed: true },
@@ -65,11 +65,11 @@ async function largeMember() {
   return { ...own, rpc, calls, [Symbol.asyncDispose]: () => rpc[Symbol.asyncDispose]() };
 }
 
-function querierClient(port: number, turns: Turns) {
+function querierClient(port: number, slicer: TimeSlicer) {
   return connectQuerier(
     { instanceId: "querier-1", address: `127.0.0.1:${port}` },
     { ...RPC_CLIENT_DEFAULTS, clusterLabel: "blue" },
-    { clock: new TestClock(), turns, metrics: ingesterCallMetrics(new Registry()) },
+    { clock: new TestClock(), slicer, metrics: ingesterCallMetrics(new Registry()) },
   );
 }
 
@@ -80,7 +80,7 @@ test("a response is counted until its caller has read it or has gone [slow]", as
     `POST ${path} HTTP/1.1\r\n${head}x-scope-orgid: t\r\ncontent-length: ${body.length}\r\n\r\n${body}`;
   const upgrade = `GET ${pathOf(QUERIER_CALLS.query)} HTTP/1.1\r\n${head}connection: upgrade\r\nupgrade: muninn-calls\r\n\r\n`;
   const onStream = messageHeader({ call: 1, code: 0, name: "t" }, 0).toString("latin1");
-  for (const [request, budget] of [
+  for (const [request, memoryBudget] of [
     [post(pathOf(INGESTER_CALLS.select), JSON.stringify(SELECT)), member.peers],
     [
       post(
@@ -97,22 +97,22 @@ test("a response is counted until its caller has read it or has gone [slow]", as
       socket.write(request, "latin1");
       while (socket.readableLength < 1000)
         await once(socket, "readable").then(() => socket.read(1));
-      assert.ok(budget.usedBytes >= SIZE, request);
+      assert.ok(memoryBudget.usedBytes >= SIZE, request);
     } finally {
       socket.destroy();
     }
-    await until(() => budget.usedBytes === 0);
+    await until(() => memoryBudget.usedBytes === 0);
   }
 });
 
 test("a response without room is dropped, which frees its sender, and is asked for again [slow]", async () => {
   await using member = await largeMember();
-  const { turns, queries } = budgets();
-  const querier = querierClient(member.rpc.port, turns);
+  const { slicer, queries } = budgets();
+  const querier = querierClient(member.rpc.port, slicer);
   const reads = [
     () =>
-      turns.withShare("t", NEVER, async (share) => {
-        const { data } = await member.rpc.client().select("t", { ...SELECT, share });
+      slicer.withBudget("t", NEVER, async (budget) => {
+        const { data } = await member.rpc.client().select("t", { ...SELECT, budget });
         assert.ok(queries.usedBytes >= SIZE && queries.usedBytes < 2 * SIZE, "counted once");
         return data;
       }),
@@ -140,8 +140,8 @@ test("a response without room is dropped, which frees its sender, and is asked f
 
 test("a response that can never fit is refused [slow]", async () => {
   await using member = await largeMember();
-  const { turns } = budgets(SIZE / 2);
-  const querier = querierClient(member.rpc.port, turns);
+  const { slicer } = budgets(SIZE / 2);
+  const querier = querierClient(member.rpc.port, slicer);
   const reading = querier.query("t", question("up"), NEVER, newQueryStats());
   try {
     await assert.rejects(reading, { code: "max-query-memory" });

@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { Registry } from "prom-client";
-import type { Turns } from "../../../src/base/turns.ts";
+import type { TimeSlicer } from "../../../src/base/time-slicer.ts";
 import { HttpMetrics } from "../../../src/http/metrics.ts";
 import { INGESTER_CALLS } from "../../../src/rpc/calls/ingester.ts";
 import { routesOf } from "../../../src/rpc/http/call.ts";
@@ -35,7 +35,7 @@ export class RpcFixture implements AsyncDisposable {
   /** When the life of the ingester here began. */
   epochMs: number | undefined;
 
-  private constructor(options: Partial<RpcServerOptions>, turns: Turns | undefined) {
+  private constructor(options: Partial<RpcServerOptions>, slicer: TimeSlicer | undefined) {
     this.server = new RpcServer(
       {
         ...RPC_SERVER_DEFAULTS,
@@ -46,7 +46,7 @@ export class RpcFixture implements AsyncDisposable {
       },
       {
         clock: this.clock,
-        turns,
+        slicer,
         logger: this.logger,
         registry: this.registry,
         httpMetrics: new HttpMetrics(this.registry, { connections: () => 0, connectionsMax: 0 }),
@@ -58,9 +58,9 @@ export class RpcFixture implements AsyncDisposable {
   static async open(
     ingester: IngesterClient,
     options: Partial<RpcServerOptions> = {},
-    turns?: Turns,
+    slicer?: TimeSlicer,
   ): Promise<RpcFixture> {
-    const fixture = new RpcFixture(options, turns);
+    const fixture = new RpcFixture(options, slicer);
     fixture.server.register(routesOf(INGESTER_CALLS, ingester));
     fixture.port = (await fixture.server.listen()).port;
     return fixture;

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Turns } from "../../../src/base/turns.ts";
+import { TimeSlicer } from "../../../src/base/time-slicer.ts";
 import { labelValue } from "../../../src/model/labels.ts";
 import type { Matcher } from "../../../src/model/matchers.ts";
 import type { EncodedSeriesSet } from "../../../src/storage/encoded-series.ts";
@@ -27,7 +27,7 @@ function idsOf(set: EncodedSeriesSet): string[] {
 
 test("matchers over thousands of values are evaluated in slices", async () => {
   const clock = new SteppingClock(10);
-  const share = new Turns(clock).shareOf("a", undefined);
+  const budget = new TimeSlicer(clock).budgetFor("a", undefined);
   const matchers: Matcher[] = [
     { type: "=~", name: "id", value: "[01].*" },
     { type: "!~", name: "id", value: ".*[0-4]" },
@@ -35,11 +35,11 @@ test("matchers over thousands of values are evaluated in slices", async () => {
   ];
   const expected = IDS.filter((id) => /^[01]..[579]$/.test(id));
   const selected = await clock.drive(
-    block.select({ ...ALL_TIME, matchers, limits: NO_LIMITS, share }),
+    block.select({ ...ALL_TIME, matchers, limits: NO_LIMITS, budget }),
   );
   assert.deepEqual(idsOf(selected.result), expected);
   assert.ok(selected.iterations > 100, `${selected.iterations} slices`);
-  const request = { ...ALL_TIME, matcherSets: [matchers], limit: 0, share };
+  const request = { ...ALL_TIME, matcherSets: [matchers], limit: 0, budget };
   assert.deepEqual((await clock.drive(block.labelValues("id", request))).result, expected);
 });
 

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { Turns } from "../../../src/base/turns.ts";
-import type { Share } from "../../../src/base/work.ts";
+import { TimeSlicer } from "../../../src/base/time-slicer.ts";
+import type { RequestBudget } from "../../../src/base/work.ts";
 import { compareLabels, formatLabels } from "../../../src/model/labels.ts";
 import type { Matcher } from "../../../src/model/matchers.ts";
 import type { EncodedSeriesSet } from "../../../src/storage/encoded-series.ts";
@@ -35,9 +35,9 @@ async function filledHead() {
 }
 
 /** Every step is a slice of its own. */
-function slicing(): { clock: SteppingClock; share: Share } {
+function slicing(): { clock: SteppingClock; budget: RequestBudget } {
   const clock = new SteppingClock(10);
-  return { clock, share: new Turns(clock).shareOf("a", undefined) };
+  return { clock, budget: new TimeSlicer(clock).budgetFor("a", undefined) };
 }
 
 function texts(set: EncodedSeriesSet): string[] {
@@ -51,16 +51,21 @@ function texts(set: EncodedSeriesSet): string[] {
     .sort();
 }
 
-const READS: readonly ((head: Head, matchers: Matcher[], share?: Share) => Promise<string[]>)[] = [
-  async (head, matchers, share) => texts(await head.select({ ...ALWAYS, matchers, limits, share })),
-  async (head, matchers, share) =>
-    labelSetsOf(await head.series({ ...ALWAYS, matcherSets: [matchers], seriesMax: 0, share }))
+const READS: readonly ((
+  head: Head,
+  matchers: Matcher[],
+  budget?: RequestBudget,
+) => Promise<string[]>)[] = [
+  async (head, matchers, budget) =>
+    texts(await head.select({ ...ALWAYS, matchers, limits, budget })),
+  async (head, matchers, budget) =>
+    labelSetsOf(await head.series({ ...ALWAYS, matcherSets: [matchers], seriesMax: 0, budget }))
       .map(formatLabels)
       .sort(),
-  (head, matchers, share) =>
-    head.labelValues("id", { ...ALWAYS, matcherSets: [matchers], limit: 0, share }),
-  (head, matchers, share) =>
-    head.labelValues("id", { ...ALWAYS, matcherSets: [matchers], limit: 700, share }),
+  (head, matchers, budget) =>
+    head.labelValues("id", { ...ALWAYS, matcherSets: [matchers], limit: 0, budget }),
+  (head, matchers, budget) =>
+    head.labelValues("id", { ...ALWAYS, matcherSets: [matchers], limit: 700, budget }),
 ];
 
 // None of them matches a series "old" or "new".
@@ -82,10 +87,10 @@ test("a read in slices equals one at once, whatever pushes, trims and rebuilds c
       async (matchers, trimAt, beginsInTrim) => {
         const { head, push, truncate } = await filledHead();
         const expected = await Promise.all(READS.map((read) => read(head, matchers)));
-        const { clock, share } = slicing();
+        const { clock, budget } = slicing();
         const begun = Promise.withResolvers<string[][]>();
         const begin = () =>
-          begun.resolve(Promise.all(READS.map((read) => read(head, matchers, share))));
+          begun.resolve(Promise.all(READS.map((read) => read(head, matchers, budget))));
         let trimming: Promise<void> | undefined;
         if (beginsInTrim) {
           let pauses = 0;
@@ -111,8 +116,8 @@ test("a read in slices equals one at once, whatever pushes, trims and rebuilds c
 
 test("a trim waits for a read that began before it, which has no other source for those samples", async () => {
   const { head, truncate } = await filledHead();
-  const { clock, share } = slicing();
-  const reading = head.select({ ...ALWAYS, matchers: [], limits, share });
+  const { clock, budget } = slicing();
+  const reading = head.select({ ...ALWAYS, matchers: [], limits, budget });
   const trimming = truncate(RANGE);
   for (let i = 0; i < 20; i++) await settle();
   assert.equal((await clock.drive(reading)).result.seriesCount, 2000 + SERIES);
@@ -155,12 +160,13 @@ test("chunks that are written to disk between the slices of a read are read righ
   const { head, push } = await openHead();
   push(series("kept", 0, SERIES, [1, RANGE + 1, NOW + 1]));
   assert.ok(head.files.pendingBytes > 0);
-  const { clock, share } = slicing();
-  const select = (own?: Share) => head.select({ ...ALWAYS, matchers: [], limits, share: own });
+  const { clock, budget } = slicing();
+  const select = (own?: RequestBudget) =>
+    head.select({ ...ALWAYS, matchers: [], limits, budget: own });
   const expected = texts(await select());
-  // Flush once the ranges are being planned: that is the share's second piece of work.
+  // Flush once the ranges are being planned: that is the budget's second piece of work.
   let runs = 0;
-  const counting: Share = { ...share, run: (work) => (runs++, share.run(work)) };
+  const counting: RequestBudget = { ...budget, run: (work) => (runs++, budget.run(work)) };
   let seen = 0;
   const { result } = await clock.drive(select(counting), async () => {
     if (runs === 2 && seen++ === 1) await head.files.flush();
@@ -175,8 +181,8 @@ test("merging in slices equals merging at once [slow]", async () => {
     Promise.all(
       MATCHERS.toReversed().map((matchers) => head.select({ ...ALWAYS, matchers, limits })),
     );
-  const { clock, share } = slicing();
-  const { result, iterations } = await clock.drive(mergeSelected(await sets(), { limits, share }));
+  const { clock, budget } = slicing();
+  const { result, iterations } = await clock.drive(mergeSelected(await sets(), { limits, budget }));
   assert.deepEqual(texts(result), texts((await sets())[2] as EncodedSeriesSet));
   assert.ok(iterations > 20, `${iterations} slices`);
 });

@@ -10,7 +10,7 @@ import { varint } from "./canonical";
 import { fieldTag, payloadAt, readField } from "./fields";
 import { addressOf, reserve } from "../base/guarded-buffer";
 import { hashHigh, hashLow, murmur3 } from "../base/hash";
-import { listMetadata } from "./extras";
+import { listMetadata } from "./exemplars-metadata";
 import { bump } from "./report";
 import {
   beginSeries,

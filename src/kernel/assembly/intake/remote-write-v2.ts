@@ -7,7 +7,7 @@
  */
 import { varint } from "./canonical";
 import { fieldTag, payloadAt, readField } from "./fields";
-import { listSeriesMetadata } from "./extras";
+import { listSeriesMetadata } from "./exemplars-metadata";
 import { bump, control, explained } from "./report";
 import {
   beginSeries,

@@ -3,7 +3,7 @@
  *
  *     remote-write-v1.ts, remote-write-v2.ts   walk the message
  *     series.ts                                looks each series up, validates it and appends its row
- *     histograms.ts, extras.ts                 histograms; exemplars and metadata
+ *     histograms.ts, exemplars-metadata.ts  histograms; exemplars and metadata
  *
  * Fields may come in any order; unknown fields are skipped; a known field of another wire type, a cut-off field
  * or a group is MALFORMED and refuses the whole request.
@@ -17,7 +17,7 @@
 import { canonical, labelSlots, prepareCanonical, setHaLabels } from "./canonical";
 import { addressOf, capacityOf, guardIntact, newBuffer, reserve, reserveAhead } from "../base/guarded-buffer";
 import { beginHaPairs, newHaPairs, newHaPairsIntact, prepareHaPairs } from "./ha-pairs";
-import { beginExtras, exemplarList, extrasIntact, metadataList, prepareExtras } from "./extras";
+import { beginExemplarsAndMetadata, exemplarList, exemplarsAndMetadataIntact, metadataList, prepareExemplarsAndMetadata } from "./exemplars-metadata";
 import { histogramsIntact, prepareHistograms } from "./histograms";
 import { clearReport, control, newControl, setting } from "./report";
 import {
@@ -102,7 +102,7 @@ export function intakeStart(seedLow: u32, seedHigh: u32): usize {
   prepareSeries(hashSeed);
   prepareSymbols();
   prepareHistograms();
-  prepareExtras();
+  prepareExemplarsAndMetadata();
   return control;
 }
 
@@ -162,7 +162,7 @@ export function intakeGuardsIntact(): u32 {
     rowGuardsIntact() &&
     symbolsIntact() &&
     histogramsIntact() &&
-    extrasIntact() &&
+    exemplarsAndMetadataIntact() &&
     guardIntact(canonical) &&
     guardIntact(labelSlots);
   return intact ? 1 : 0;
@@ -190,7 +190,7 @@ export function intake(bodyLength: u32): i32 {
   beginHaPairs();
   if (isStepped()) reserveRows(<u32>declared, format == FORMAT_V2);
   beginRows(<u32>declared);
-  beginExtras();
+  beginExemplarsAndMetadata();
   beginRequest(start, format == FORMAT_V2);
   if (format == FORMAT_V2) beginRequestV2(start, start + decodedBytes);
   else beginRequestV1(start);

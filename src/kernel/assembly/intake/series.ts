@@ -11,7 +11,7 @@ import { fieldTag, payloadAt, readField } from "./fields";
 import { addressOf, newBuffer } from "../base/guarded-buffer";
 import { internHaPair, UNTRACKED } from "./ha-pairs";
 import { hashHigh, hashLow, murmur3 } from "../base/hash";
-import { listExemplars } from "./extras";
+import { listExemplars } from "./exemplars-metadata";
 import {
   appendMessages,
   beginMessages,

@@ -159,7 +159,7 @@ export class BlocksReader {
       });
       isProjected ||= projects && found.answer.seriesCount > 0;
       return part.isCut
-        ? { ...found, answer: await perform(clipSeriesSet(found.answer, part), request.share) }
+        ? { ...found, answer: await perform(clipSeriesSet(found.answer, part), request.budget) }
         : found;
     });
     // Some blocks of that call had to be read elsewhere.
@@ -175,7 +175,7 @@ export class BlocksReader {
     const merged = await mergeSelected(done.results, request, vote);
     const resolutionsMs = [...done.blocks.values()].map(({ resolutionMs }) => resolutionMs);
     request.observe?.({
-      ...(await perform(sourceRead("blocks", merged), request.share)),
+      ...(await perform(sourceRead("blocks", merged), request.budget)),
       blocks: [...done.blocks.keys()],
       resolutionsMs: [...new Set(resolutionsMs)].sort((left, right) => left - right),
       ...(scope.plan.lacksRawUntilMs !== undefined && { lacksRaw: true }),

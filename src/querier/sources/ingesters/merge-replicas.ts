@@ -50,7 +50,7 @@ async function merge(
   if (sets.every(({ seriesIds }) => seriesIds === undefined)) {
     return await mergeSelected(sets, request, vote);
   }
-  const identified = await perform(allWithIds(sets, request), request.share);
+  const identified = await perform(allWithIds(sets, request), request.budget);
   // Later stages filter and join series without regard to ids.
   const { seriesIds: _, ...merged } = await mergeSelected(identified, request, vote);
   return merged;

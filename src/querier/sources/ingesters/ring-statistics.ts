@@ -59,7 +59,7 @@ export class RingStatistics implements TenantStatistics {
         this.#clientFor(member).labelStatistics(tenant, { ...request, deleted, signal }),
       request.signal,
     );
-    const merged = await perform(mergeLabelStatistics(results, copies(tenant)), request.share);
+    const merged = await perform(mergeLabelStatistics(results, copies(tenant)), request.budget);
     return { ...merged, warnings: warnings.concat(warning ?? []) };
   }
 }

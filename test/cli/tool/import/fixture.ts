@@ -15,7 +15,7 @@ import type { HttpAnswer, HttpRequest } from "../../../../src/sys/http-client.ts
 import type { BlockMeta } from "../../../../src/tsdb/block/block-meta.ts";
 import { writeBlock } from "../../../../src/tsdb/block/block-writer.ts";
 import { openLocalBlock } from "../../../../src/tsdb/block/local-block.ts";
-import { workshopOn } from "../../../compactor/fixture.ts";
+import { workersOn } from "../../../compactor/fixture.ts";
 import { type AnySample, mixedChunks } from "../../../testkit/encoded-series.ts";
 import { SILENT } from "../../../testkit/loggers.ts";
 import { MemoryBucket } from "../../../testkit/memory-bucket.ts";
@@ -58,7 +58,7 @@ export class Rig {
         random: new SeededRandom(1),
         announce: async () => undefined,
         limits: { forTenant: () => this.limits, version: 1 },
-        workshop: workshopOn(files),
+        compactionWorkers: workersOn(files),
       },
     );
     const deps = { clock, registry, logger: SILENT, fileSystem: files };
