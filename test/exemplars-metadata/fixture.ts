@@ -12,10 +12,8 @@ import type {
   PushedExemplar,
 } from "../../src/distributor/exemplars-metadata/sink.ts";
 import { ExemplarMetadataWriter } from "../../src/distributor/exemplars-metadata/writer.ts";
-import {
-  ExemplarMetadataStore,
-  type StoreOptions,
-} from "../../src/ingester/exemplars-metadata/store.ts";
+import type { StoreOptions } from "../../src/ingester/exemplars-metadata/options.ts";
+import { ExemplarMetadataStore } from "../../src/ingester/exemplars-metadata/store.ts";
 import {
   type MetricMetadata,
   packLabels,

@@ -19,7 +19,6 @@ import type {
   RejectedMetadata,
 } from "../../rpc/exemplars-metadata.ts";
 import type { ExemplarPage, ExemplarPageRequest } from "../../rpc/repair.ts";
-import type { WalOptions } from "../../tsdb/wal/options.ts";
 import { BATCH_TYPE, BatchReader, BatchWriter } from "../../wire/exemplar-metadata-batch.ts";
 import { isAfterDeletion, mustNotBeDeleting } from "../tenant-deletion.ts";
 import { ExemplarBuffer, type StoredExemplar } from "./exemplar-buffer.ts";
@@ -32,20 +31,7 @@ import {
 } from "./log.ts";
 import { type MetadataRoom, MetadataSet, type StoredMetadata } from "./metadata-set.ts";
 import { type StoreMetrics, type StoreTotals, storeMetrics } from "./metrics.ts";
-
-/** 0 is unlimited for the retentions and sizes. */
-export interface StoreOptions {
-  readonly wal: WalOptions;
-  /** Counted from arrival. */
-  readonly exemplarRetentionMs: number;
-  /** Counted from the last push of an entry. */
-  readonly metadataRetentionMs: number;
-  /** Over all tenants. */
-  readonly exemplarsMaxBytes: number;
-  readonly metadataMaxBytes: number;
-  /** A checkpoint is written when the WAL is larger than this and than twice the data in memory. */
-  readonly checkpointBytes: number;
-}
+import type { StoreOptions } from "./options.ts";
 
 export interface StoreDependencies {
   readonly files: FileSystem;
