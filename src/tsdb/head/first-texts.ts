@@ -3,8 +3,9 @@ import { copyBytes, inSteps, type Work } from "../../base/work.ts";
 import { sortTextsInSteps } from "../cut/sort-texts.ts";
 
 const STEP_TEXTS = 2048;
-/** With a limit, texts are sorted and cut when there are twice as many, or this many. */
+/** With a limit, texts are sorted and cut when there are twice as many, and this many or this large. */
 const SORT_MIN = 1024;
+const SORT_BYTES_MIN = 256 * 1024;
 /** Per text: three columns that double, and the arrays of the sort. */
 const ENTRY_BYTES = 40;
 
@@ -28,7 +29,8 @@ export class FirstTexts {
   *add(column: TextColumn, tags: Uint32Array): Work<void> {
     yield* this.#makeRoom(tags.length, column.bytes.length);
     this.#append(column, tags);
-    if (this.#limit > 0 && this.#count >= Math.max(SORT_MIN, 2 * this.#limit)) yield* this.#cut();
+    const isWorthIt = this.#count >= SORT_MIN || this.#usedBytes >= SORT_BYTES_MIN;
+    if (isWorthIt && this.#limit > 0 && this.#count >= 2 * this.#limit) yield* this.#cut();
   }
 
   *strings(): Work<string[]> {

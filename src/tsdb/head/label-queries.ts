@@ -12,6 +12,7 @@ import { overlap } from "./postings.ts";
 import { RefSet } from "./ref-set.ts";
 import { limitError } from "./select-chunks.ts";
 import { selectRefs } from "./select-refs.ts";
+import { valueBatches } from "./value-batches.ts";
 
 /**
  * Label names and values of a head, answered from its index: what has no series (any more) is left out.
@@ -90,7 +91,7 @@ export function* labelValues(
     return limit > 0 ? few.slice(0, limit) : few;
   }
   const values = new FirstTexts(limit);
-  for (const all of reader.pairBatches(nameId)) {
+  for (const all of valueBatches(reader, nameId)) {
     const pairs = reader.pairs(all);
     const ids = all.filter((_, index) => isUsed(pairs, index, selection));
     const used = ids.length === all.length ? pairs : reader.pairs(ids);

@@ -45,8 +45,11 @@ export function* labelStatistics(
     const batches = pairsOf(reader, { id, name }, matchers);
     const { told, ...counts } = yield* countPairs(reader, batches, selected, request.valuesMax);
     if (told.length === 0) continue;
-    sizeLeftBytes -= told.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
+    const textBytes = told.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
+    sizeLeftBytes -= textBytes;
     if (sizeLeftBytes < 0) throw tooLarge(request.sizeMaxBytes);
+    // The texts are copied, and then become strings.
+    yield 2 * textBytes;
     all.push({ name, ...counts, ...(yield* textsOf(reader, told)) });
   }
   return { labels: all, deletedCount };

@@ -5,6 +5,7 @@ import type { CompiledMatcher } from "../../model/compiled-matcher.ts";
 import { MatcherTests, matching } from "../../model/matcher-tests.ts";
 import { below, intersect, subtract, union } from "./postings.ts";
 import { RefSet } from "./ref-set.ts";
+import { valueBatches } from "./value-batches.ts";
 
 /**
  * Which series of a head satisfy all matchers. As in Prometheus an absent label is an empty one, so there are two kinds:
@@ -78,10 +79,11 @@ function* conditionOf(
     }
     return condition;
   }
-  for (const ids of reader.pairBatches(nameId)) {
+  // `=~".+"`, `!=""` and `=""` need no look at the values: none is empty.
+  const isAny = matcher.matchesNonEmpty || (matcher.matchesEmpty && matcher.literals?.length === 1);
+  for (const ids of isAny ? reader.pairBatches(nameId) : valueBatches(reader, nameId)) {
     tests.add(matcher, ids.length);
-    // `=~".+"`, `!=""` and `=""` need no look at the values: none is empty.
-    if (matcher.matchesNonEmpty || (matcher.matchesEmpty && matcher.literals?.length === 1)) {
+    if (isAny) {
       addPairs(reader, condition, ids);
     } else {
       const values = stringsOf(reader.pairs(ids).values(), 0, ids.length);
