@@ -17,7 +17,9 @@ const STEP_GROUPS = 16;
 const FRAME_BYTES = 12;
 const GAP_BYTES_MAX = 32 * 1024;
 /** Names with many values are gone through in pieces of about this size. */
-const PIECE_BYTES = 1024 * 1024;
+const PIECE_BYTES = 256 * 1024;
+/** A piece is held as bytes and as strings, and the one before it is garbage. */
+const PIECE_COPIES = 3;
 
 /** Where the postings of a label pair are in the index file. */
 export interface PostingsPlace {
@@ -188,11 +190,18 @@ export class PostingsTable {
     if (samples === undefined) return;
     const prefixBytes = Buffer.from(prefix, "utf8");
     let from = Math.max(samples.from, this.#groupOf(samples, prefixBytes));
+    let reservedBytes = 0;
     while (from < samples.to && !this.#isBehind(from, prefixBytes)) {
       const begin = this.#places[from] as number;
       let to = from + 1;
       while (to < samples.to && (this.#places[to] as number) - begin < PIECE_BYTES) to++;
       const end = this.#places[to] as number;
+      // A group of long values cannot be split, and a request reads many blocks at once.
+      const moreBytes = PIECE_COPIES * (end - begin) - reservedBytes;
+      if (end - begin > 2 * PIECE_BYTES && moreBytes > 0) {
+        await budget?.reserve(moreBytes);
+        reservedBytes += moreBytes;
+      }
       const bytes = await this.#source.read(begin, end - begin, signal);
       const places: PostingsPlace[] = [];
       const first = from;
