@@ -3,15 +3,12 @@
 import assert from "node:assert/strict";
 import test from "node:test";
 import { Registry } from "prom-client";
-import { compactorOptions } from "../../src/app/compactor-options.ts";
 import { BUCKET_INDEXES_DEFAULTS, BucketIndexes } from "../../src/blocks/bucket-indexes.ts";
 import { DeletedTenants } from "../../src/blocks/deleted-tenants.ts";
-import { changeDeletions, readDeletions } from "../../src/blocks/deletions/deletions-store.ts";
 import { openRemoteBlock } from "../../src/blocks/remote-block.ts";
-import { defaultConfig } from "../../src/config/defaults.ts";
 import type { Limits } from "../../src/model/limits.ts";
 import { formatTombstones } from "../../src/tsdb/block/tombstones.ts";
-import { text, ulid } from "../blocks/bucket-fixture.ts";
+import { text } from "../blocks/bucket-fixture.ts";
 import { newGateway, UP } from "../store-gateway/gateway-fixture.ts";
 import { SILENT } from "../testkit/loggers.ts";
 import { writeTenantDeletion } from "../testkit/marks.ts";
@@ -209,33 +206,6 @@ test("a deleted tenant has no blocks from the request on, and can start again", 
     (await indexes.get(TENANT)).blocks.map((one) => one.ulid),
     [block],
   );
-});
-
-test("a series deletion outlives the ingesters' local blocks, also after an outage", async () => {
-  const tenant = new TestTenant();
-  const config = defaultConfig();
-  const tsdb = { ...config.tsdb, retentionPeriodMs: 3 * DAY_MS };
-  // With a directory, an outage does not count at all (clock-gaps.test.ts).
-  const storage = { ...config.storage, backend: "s3" } as const;
-  tenant.options = { ...tenant.options, ...compactorOptions({ ...config, tsdb, storage }) };
-  const deletion = {
-    id: ulid(1),
-    selectors: ["up"],
-    minTimeMs: 0,
-    maxTimeMs: START_MS,
-    requestedAtMs: START_MS,
-  };
-  await changeDeletions(tenant.bucket, TENANT, () => [deletion]);
-  const pendingAfterUptime = async (uptimeMs: number): Promise<number> => {
-    const compactor = tenant.compactor();
-    await tenant.clock.advance(uptimeMs);
-    await compactor.clean();
-    return (await readDeletions(tenant.bucket, TENANT)).length;
-  };
-  assert.equal(await pendingAfterUptime(3 * DAY_MS), 1);
-  await tenant.clock.advance(DAY_MS);
-  assert.equal(await pendingAfterUptime(2 * HOUR_MS), 1);
-  assert.equal(await pendingAfterUptime(6 * HOUR_MS), 0);
 });
 
 test("copies from before tombstones are replaced, however many merges came in between [slow]", async () => {

@@ -25,27 +25,31 @@ const metrics = NAMES.map((name) => ({
 const PUSHES = {
   "/api/v1/push": {
     encoding: "snappy",
+    // Only its rows stay.
+    budgetBytes: 2 * MIB,
     payload: writeBody(...NAMES.map((name) => namedSeries(name, { a: LONG }, [[NOW, 1]]))),
   },
   "/otlp/v1/metrics": {
     encoding: "gzip",
+    budgetBytes: 4 * MIB,
     payload: gzipSync(encodeOtlp({ resourceMetrics: [resourceMetrics({}, metrics)] })),
   },
 };
 
-for (const [url, { encoding, payload }] of Object.entries(PUSHES)) {
+for (const [url, { encoding, payload, budgetBytes }] of Object.entries(PUSHES)) {
   test(`${url}: large pushes take turns, leave room for other tenants, and all succeed [slow]`, async (t) => {
-    const budget = new MemoryBudget({ limitBytes: 4 * MIB, admitsOversized: true });
-    const { server } = newHttpFixture({}, budget);
-    const { distributor, dependencies } = newFixture();
+    const budget = new MemoryBudget({ limitBytes: budgetBytes, admitsOversized: true });
+    const { server } = newHttpFixture();
+    const { distributor, dependencies } = newFixture({}, { decodedBudget: budget });
     const gate = Promise.withResolvers<void>();
-    const push = distributor.push.bind(distributor);
+    const { appender } = dependencies;
+    const append = appender.append.bind(appender);
     const { mock } = t.mock.method(
-      distributor,
-      "push",
-      async (...call: Parameters<typeof push>) => {
+      appender,
+      "append",
+      async (...call: Parameters<typeof append>) => {
         await gate.promise;
-        return await push(...call);
+        return await append(...call);
       },
     );
     server.routes((app) => {
@@ -64,7 +68,7 @@ for (const [url, { encoding, payload }] of Object.entries(PUSHES)) {
     while (mock.callCount() === 0 || mock.callCount() + budget.waitingCount < 3) await settle();
     const running = mock.callCount();
     const other = budget.open("other");
-    const waitOfOther = other.reserve(MIB);
+    const waitOfOther = other.reserve(budgetBytes / 4);
     other.close();
     gate.resolve();
     assert.deepEqual([running, waitOfOther], [1, undefined]);

@@ -12,6 +12,7 @@ import {
 } from "../../src/distributor/options.ts";
 import { OtlpHandler } from "../../src/distributor/otlp/handler.ts";
 import { registerOtlpRoutes } from "../../src/distributor/otlp/routes.ts";
+import type { PushMemoryDependencies } from "../../src/distributor/push-memory.ts";
 import type { Limits } from "../../src/model/limits.ts";
 import { LocalAppender } from "../../src/write/local-appender.ts";
 import { localWriters } from "../../src/write/local-writers.ts";
@@ -55,7 +56,7 @@ export function serveOtlp(
 /** With `ha` it follows pairs, for all tenants. */
 export function newFixture(
   options: Partial<DistributorOptions> = {},
-  { ha = false }: { readonly ha?: boolean } = {},
+  { ha = false, decodedBudget }: { readonly ha?: boolean } & PushMemoryDependencies = {},
 ): DistributorFixture {
   const ingester = new FakeIngester();
   const clock = new TestClock();
@@ -80,6 +81,7 @@ export function newFixture(
     limits,
     ha: ha ? { tracker: haTracker, writers: localWriters(ingester) } : undefined,
     instanceLimits: () => instanceLimits,
+    decodedBudget,
     appender: new LocalAppender({
       ingester,
       clock,

@@ -2,9 +2,10 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { OpError } from "../../src/base/errors.ts";
 import { DeletedTenants } from "../../src/blocks/deleted-tenants.ts";
-import { changeDeletions, finishDeletions } from "../../src/blocks/deletions/deletions-store.ts";
+import { changeDeletions } from "../../src/blocks/deletions/deletions-store.ts";
 import { tenantDeletionMark } from "../../src/blocks/layout.ts";
 import { incompleteness, planReads } from "../../src/replication/completeness.ts";
+import { confirmerOf } from "../../src/replication/deletion-confirmations.ts";
 import { exemplarLosses } from "../../src/replication/losses.ts";
 import { RepairStateFile } from "../../src/replication/repair/repair-state.ts";
 import { histogram } from "../testkit/histograms.ts";
@@ -231,25 +232,26 @@ test("a peer that cuts its head, or fails, between two pages hides nothing [slow
   assert.equal(await cluster.counted("a", "samples"), 600);
 });
 
-test("deleted series are not copied from peers that missed the deletion [slow]", async () => {
+test("series of a final deletion are not copied from peers that have yet to confirm it [slow]", async () => {
   const cluster = await RepairCluster.start();
   const times = [NOW - 3000, NOW - 2000, NOW - 1000];
   await cluster.push("bc", "t", [...samples("gone", 2, times), ...samples("part", 1, times)]);
   for (const id of "bc") await cluster.node(id).fixture.flush();
   await cluster.clock.advance(1);
-  const common = { requestedAtMs: NOW, maxTimeMs: NOW - 2000, minTimeMs: NOW - 2000 };
+  const common = {
+    isFinal: true,
+    requestedAtMs: NOW,
+    maxTimeMs: NOW - 2000,
+    minTimeMs: NOW - 2000,
+  };
   const part = { ...common, id: "01ARZ3NDEKTSV4RRFFQ69G5FAV", selectors: ["part"] };
-  const finished = { ...common, id: "01ARZ3NDEKTSV4RRFFQ69G5FAW", selectors: ["gone"] };
-  await finishDeletions(
-    cluster.bucket,
-    "t",
-    [part, { ...finished, minTimeMs: 0, maxTimeMs: 2 * NOW }],
-    cluster.clock.nowMs(),
-  );
+  const gone = { ...common, id: "01ARZ3NDEKTSV4RRFFQ69G5FAW", selectors: ["gone"] };
+  await changeDeletions(cluster.bucket, "t", () => [
+    part,
+    { ...gone, minTimeMs: 0, maxTimeMs: NOW },
+  ]);
   await cluster.push("bc", "t", samples("gone", 1, [NOW + 60_000]));
   await cluster.replaceDisk("a");
-  await cluster.until(() => cluster.stateOf("a")?.phase === "waiting");
-  await cluster.clock.advance(15 * 60_000);
   await cluster.untilSafe();
   const copied = Object.values(await cluster.read("a", "t"));
   assert.deepEqual(
@@ -280,14 +282,17 @@ test("series of a pending deletion are copied, since it may be abandoned", async
 });
 
 for (const when of ["while their block is written", "right after they are stored"]) {
-  test(`copies go if their deletion finishes ${when} [slow]`, async () => {
+  test(`repaired samples go if their deletion is confirmed ${when} [slow]`, async () => {
     const cluster = await withPendingDeletion();
-    const finish = (): Promise<void> =>
-      finishDeletions(cluster.bucket, "t", [DELETION], cluster.clock.nowMs() + 1);
+    const finish = async (): Promise<void> => {
+      await changeDeletions(cluster.bucket, "t", () => [{ ...DELETION, isFinal: true }]);
+      const confirmer = confirmerOf(cluster.node("a").fixture.ingester.localData);
+      const { signal } = new AbortController();
+      assert.deepEqual(await confirmer.confirmDeletions("t", [DELETION.id], signal), [DELETION.id]);
+    };
     if (when === "while their block is written") cluster.onWrite = finish;
     await cluster.untilSafe();
-    if (when === "right after they are stored") await finish();
-    await cluster.clock.advance(61_000);
+    if (when === "right after they are stored") await cluster.node("a").fixture.during(finish());
     assert.match(Object.keys(await cluster.read("a", "t")).join("\n"), /^.*kept.*$/);
   });
 }
@@ -330,7 +335,7 @@ test("nothing is stored while the bucket cannot say what is deleted", async () =
     throw new OpError("object-storage-unavailable", "down");
   };
   await cluster.until(() => cluster.stateOf("a")?.phase === "waiting");
-  assert.match(cluster.safety.reasons.join(), /cannot check the bucket/);
+  assert.match(cluster.safety.reasons.join(), /cannot check the bucket for series deletions: down/);
   assert.deepEqual(await cluster.read("a", "t"), {});
   cluster.bucket.before = () => undefined;
   await cluster.untilSafe();

@@ -20,7 +20,7 @@ test("label statistics wait for the budget and can be cancelled, also with a cal
       samples: [[clock.nowMs(), 1]],
     })),
   );
-  const other = peers.open("other");
+  const other = peers.open("t");
   await other.reserve(64 * MIB);
   const client = new AbortController();
   const [cancelled, kept] = [client.signal, undefined].map((signal) =>

@@ -210,9 +210,9 @@ test("exemplars beyond a request's budget are counted, and its samples are kept"
   const limits = { ...V1, decodedBytesMax: 1 << 25, format: "1.0-uncompressed" } as const;
   const { exemplarsAndMetadata, seriesCount } = rowsOf(newKernel().decode("t", body, limits));
   assert.equal(seriesCount, 1);
-  assert.equal(exemplarsAndMetadata?.exemplars.length, 15);
-  assert.deepEqual(exemplarsAndMetadata.skipped, [
+  assert.deepEqual(exemplarsAndMetadata?.skipped, [
     { kind: "exemplars", cause: "too-many", count: 3 },
+    { kind: "exemplars", cause: "too-long", count: 15 },
   ]);
 });
 

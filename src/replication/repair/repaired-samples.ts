@@ -68,7 +68,13 @@ export class RepairedSampleStore {
 
   async readDeletions(tenant: string): Promise<DeletionsBefore> {
     const { bucket, local } = this.#deps;
-    const history = await readDeletionHistory(bucket, tenant);
+    const history = await readDeletionHistory(bucket, tenant).catch((cause: unknown) => {
+      if (!(cause instanceof OpError)) throw cause;
+      throw new OpError(
+        cause.code,
+        `cannot check the bucket for series deletions: ${cause.message}`,
+      );
+    });
     const pending = history.filter(({ inForceUntilMs }) => inForceUntilMs === Infinity);
     // Release 0.4.0 drops `isFinal` when it changes the list.
     const isApplied = (id: string): boolean =>
