@@ -81,20 +81,21 @@ test("a deletion waits for an ingester of the previous release, and its backfill
   });
   await runAs(previous);
   await distributor.deliver(TENANT, [series("wrong", 9), series("kept", 1)]);
+  const beforeMs = Date.now() - 1000;
   const post = { method: "POST", tenant: TENANT } as const;
   const { headers } = await querier.request(`${ADMIN}/delete_series?match[]={job="wrong"}`, post);
+  // The distributor has just read an empty list, and a current sample causes no read.
+  for (const timestampMs of [fromMs, beforeMs]) {
+    const samples = [{ timestampMs, value: 9 }];
+    const { status, body } = await distributor.push(TENANT, [{ ...series("wrong", 9), samples }]);
+    assert.match(`${status} ${body}`, /^400 .*is still active/);
+  }
   const id = String(headers["x-muninn-deletion-id"]);
   const finish = async (): Promise<number> =>
     (await querier.request(`${ADMIN}/finish_deletion?id=${id}`, post)).status;
   assert.equal(await finish(), 202);
   await pollUntil("the compactor to name the ingester", WAIT_MS, async () => {
     assert.match((await compactor.request("/compactor/tenants")).body, /waits for ingester-1/);
-    return true;
-  });
-  // The distributor has no bucket, and hears of the request from an ingester.
-  await pollUntil("a push into the range to be refused", WAIT_MS, async () => {
-    const { status, body } = await distributor.push(TENANT, [series("wrong", 9)]);
-    assert.match(`${status} ${body}`, /^400 .*is still active/);
     return true;
   });
   assert.equal(await finish(), 202);

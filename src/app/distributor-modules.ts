@@ -16,7 +16,8 @@ import { type Module, moduleOf } from "./module.ts";
 import { distributorOptions } from "./options.ts";
 import { wireOtlp } from "./otlp.ts";
 import type { Parts } from "./parts.ts";
-import { withPendingDeletions } from "./pending-deletions.ts";
+
+export { pendingDeletionsModule } from "./pending-deletions.ts";
 
 const module = moduleOf<Parts>();
 
@@ -74,17 +75,15 @@ export const distributorModule = module(
     "cluster",
     "rings",
     "rpc",
-    "appender",
+    "pendingDeletions",
     "distributorRing",
     "haTracker",
     "ingester?",
     "exemplarMetadataWriter",
-    "deletions?",
   ],
   (context, parts) => {
     const { config, explicit, machine, registry } = context;
     const { http, gate, limits, rings, haTracker } = parts;
-    const { appender, close } = withPendingDeletions(context, parts);
     const configured = distributorOptions(config, rings.ingester.view.options.replicationFactor);
     const share = parts.ingester === undefined ? KNOWN_SERIES_SHARE : KNOWN_SERIES_SHARE / 4;
     const fitting = Math.floor((share * (machine.memoryBytes ?? Infinity)) / KNOWN_SERIES_BYTES);
@@ -98,7 +97,7 @@ export const distributorModule = module(
         : withoutHaWhileMixed(limits, [rings.ingester, rings.distributor]),
       instanceLimits: () => limits.instanceLimits.distributor,
       ingesterLimits: () => limits.instanceLimits.ingester,
-      appender,
+      appender: parts.pendingDeletions,
       exemplarsAndMetadata: parts.exemplarMetadataWriter,
       healthyDistributors: () => healthyMembers(rings.distributor),
       sharedUse: parts.cluster.isSingleProcess
@@ -125,7 +124,6 @@ export const distributorModule = module(
       stop: async () => {
         await otlp.stop();
         part.stop();
-        await close();
       },
     };
   },

@@ -41,6 +41,7 @@ export async function loadModules(targets: readonly Target[]): Promise<readonly 
     distributor?.distributorRingModules,
     appenderModule,
     blockModules,
+    distributor?.pendingDeletionsModule,
     distributor?.distributorModule,
     gateway?.storeGatewayModules,
     compactor?.compactorModules,

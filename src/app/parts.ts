@@ -15,6 +15,7 @@ import type { Overrides } from "../config/overrides.ts";
 import type { Distributor } from "../distributor/distributor.ts";
 import type { ExemplarMetadataSink } from "../distributor/exemplars-metadata/sink.ts";
 import type { HaTracker } from "../distributor/ha-tracker/ha-tracker.ts";
+import type { PendingDeletionsAppender } from "../distributor/pending-deletions.ts";
 import type { HttpServer } from "../http/server.ts";
 import type { ExemplarMetadataStore } from "../ingester/exemplars-metadata/store.ts";
 import type { Ingester } from "../ingester/ingester.ts";
@@ -83,6 +84,8 @@ export interface Parts {
   /** Undefined: pairs are not followed. */
   readonly haTracker: HaTracker | undefined;
   readonly appender: ObservedAppender;
+  /** The appender of pushes. */
+  readonly pendingDeletions: PendingDeletionsAppender;
   readonly distributor: Distributor;
   readonly storeGatewayRing: RingMember;
   readonly storeGateway: StoreGatewayComponent;

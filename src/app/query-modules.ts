@@ -42,6 +42,7 @@ import { incompleteness, outsideWarnings, planReads } from "../replication/compl
 import { extraAheadMs } from "../replication/write-quorums.ts";
 import { QuerierServer } from "../rpc/querier/server.ts";
 import { registerBackfillHint, registerConfigRoutes } from "../ruler/api/config-routes.ts";
+import { deletionAnnouncer } from "./deletion-announcements.ts";
 import { exemplarMetadataReaderModule } from "./exemplar-metadata-reader-module.ts";
 import { membership } from "./membership.ts";
 import { type Module, moduleOf } from "./module.ts";
@@ -264,8 +265,10 @@ export const queryApiModules: readonly Module<Parts>[] = [
       "ruler?",
       "metricUsage",
       "queryFrontend?",
+      "pendingDeletions?",
     ],
     ({ config, machine, registry }, parts) => {
+      const announce = deletionAnnouncer({ config, machine }, parts);
       const { http, gate, limits, bucket, deletions, queriers } = parts;
       const { prometheusHttpPrefix: prometheusPrefix } = config.server;
       const { enabled, maxTenants } = config.tenantFederation;
@@ -302,7 +305,7 @@ export const queryApiModules: readonly Module<Parts>[] = [
             prometheusPrefix,
             onRequest: [gate.hook, app.requireTenant, changesHook(parts)],
           },
-          { ...machine, limits, deletions, bucket: bucket.bucketFor("querier") },
+          { ...machine, limits, deletions, announce, bucket: bucket.bucketFor("querier") },
         );
       });
       return { part: new CardinalityAnalysis(queryDependencies) };

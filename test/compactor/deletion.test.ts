@@ -33,7 +33,8 @@ const deletions = new KnownDeletions(KNOWN_DELETIONS_DEFAULTS, deps);
 const { server } = newHttpFixture();
 server.routes((app) => {
   const options = { prometheusPrefix: "/prometheus", onRequest: [app.requireTenant] };
-  registerDeletionRoutes(app, options, { ...deps, deletions, random: new SeededRandom(5) });
+  const own = { deletions, random: new SeededRandom(5), announce: async () => undefined };
+  registerDeletionRoutes(app, options, { ...deps, ...own });
   registerCompactorRoutes(app, deps);
 });
 after(() => server.app.close());

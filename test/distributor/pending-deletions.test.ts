@@ -5,6 +5,7 @@ import { defaultConfig } from "../../src/config/defaults.ts";
 import { PendingDeletionsAppender } from "../../src/distributor/pending-deletions.ts";
 import type { WriteBatch } from "../../src/write/batch.ts";
 import { selectBytes } from "../../src/write/rows.ts";
+import { SILENT } from "../testkit/loggers.ts";
 import { seriesBatch } from "../testkit/series-batch.ts";
 import { TestClock } from "../testkit/test-clock.ts";
 
@@ -28,7 +29,7 @@ function batchOf(series: Record<string, number[]>): WriteBatch {
 }
 
 function rig(read: () => Promise<readonly SeriesDeletion[]>) {
-  const [clock, stored] = [new TestClock(), [] as WriteBatch[]];
+  const [clock, stored] = [new TestClock(DELETION.requestedAtMs), [] as WriteBatch[]];
   const append = async (batch: WriteBatch) => {
     stored.push(batch);
     const last = batch.seriesCount - 1;
@@ -36,7 +37,7 @@ function rig(read: () => Promise<readonly SeriesDeletion[]>) {
       { reason: "sample-out-of-order", count: 1, seriesIndex: last, timestampMs: 0 },
     ] as const;
   };
-  const deps = { appender: { append }, clock, read, keptForMs: () => 5000 };
+  const deps = { appender: { append }, clock, read, logger: SILENT };
   return { clock, stored, appender: new PendingDeletionsAppender(deps) };
 }
 
@@ -66,4 +67,39 @@ test("current samples cost no read, and a read that hangs delays late ones once"
   await Promise.all([appender.append(batchOf({ wrong: [2000] }), limits), clock.advance(500)]);
   await appender.append(batchOf({ wrong: [2001] }), limits);
   assert.deepEqual([reads, stored.length], [1, 3]);
+});
+
+test("an announced request applies at once, to current samples too, and without the bucket", async () => {
+  const first = Promise.withResolvers<SeriesDeletion[]>();
+  const reads = [first.promise];
+  const { appender, clock } = rig(() => reads.pop() ?? Promise.reject(new Error("down")));
+  const reasonAt = async (ms: number) =>
+    (await appender.append(batchOf({ wrong: [ms] }), limits))[0]?.reason;
+  const earlier = reasonAt(2000);
+  appender.learn("t", [{ ...DELETION, maxTimeMs: clock.nowMs() }]);
+  // This read began before the request.
+  first.resolve([]);
+  await earlier;
+  assert.equal(await reasonAt(2000), "sample-in-deleted-range");
+  assert.equal(await reasonAt(clock.nowMs()), "sample-in-deleted-range");
+  assert.equal(await reasonAt(clock.nowMs() + 1), "sample-out-of-order");
+});
+
+test("a backlog waits for no further read once one has failed", async () => {
+  let reads = 0;
+  const { appender, stored, clock } = rig(() =>
+    reads++ === 0 ? Promise.reject(new Error("down")) : new Promise(() => undefined),
+  );
+  await appender.append(batchOf({ wrong: [2000] }), limits);
+  await clock.advance(5000);
+  await appender.append(batchOf({ wrong: [2001] }), limits);
+  assert.deepEqual([reads, stored.length], [2, 2]);
+});
+
+test("a request that is dated in the future refuses nothing", async () => {
+  const aheadMs = DELETION.requestedAtMs + 86_400_000;
+  const early = { ...DELETION, maxTimeMs: aheadMs, requestedAtMs: aheadMs };
+  const { appender, stored, clock } = rig(async () => [early]);
+  await appender.append(batchOf({ wrong: [clock.nowMs() - 120_000, clock.nowMs()] }), limits);
+  assert.equal(stored[0]?.timestampsMs.length, 2);
 });

@@ -58,7 +58,6 @@ export interface KnownState {
 }
 
 interface Entry {
-  pending: readonly SeriesDeletion[];
   cuts: DeletedIntervals;
   version: string;
   /** The wall clock less the monotonic one, at the last use. */
@@ -115,12 +114,6 @@ export class KnownDeletions {
     if (failure.isOutage && isFresh) return { cuts, version, ...this.#missedBy(tenant) };
     const warning = deletionWarning(`cannot read the series deletions: ${failure.message}`);
     return { cuts, version, warning };
-  }
-
-  /** The requests that `of` hides. */
-  async pendingOf(tenant: string): Promise<readonly SeriesDeletion[]> {
-    return (await this.#current(tenant, this.#deps.limits.forTenant(tenant).adminApiEnabled))
-      .pending;
   }
 
   /** Whether the tenant is in its deletion delay. Rejects if the bucket cannot tell. */
@@ -206,7 +199,6 @@ export class KnownDeletions {
         this.#forgetStale();
       }
       entry = {
-        pending: [],
         cuts: new DeletedIntervals([]),
         version: "",
         clockOffsetMs: this.#deps.clock.nowMs() - this.#deps.clock.monotonicMs(),
@@ -266,7 +258,6 @@ export class KnownDeletions {
 }
 
 function update(entry: Entry, { deletions, lastRequestedAtMs }: DeletionList, atMs: number): void {
-  entry.pending = deletions;
   entry.cuts = new DeletedIntervals(deletions);
   entry.version = [lastRequestedAtMs, ...deletions.map(({ id }) => id)].filter(Boolean).join();
   entry.failure = undefined;

@@ -36,6 +36,8 @@ export interface DeletionRoutesDependencies {
   readonly bucket: Bucket;
   /** What the queries of this process leave out. */
   readonly deletions: KnownDeletions;
+  /** Tells the distributors that the list has changed. It has a deadline, and never rejects. */
+  readonly announce: (tenant: string, added: readonly SeriesDeletion[]) => Promise<void>;
   readonly limits: { forTenant(tenant: string): Limits };
   readonly clock: Clock;
   readonly random: Random;
@@ -100,6 +102,8 @@ async function deleteSeries(
     throw new OpError("too-many-requests", text);
   });
   deletions.learn(tenant, all);
+  // A script may push corrected samples as soon as it has the response.
+  await deps.announce(tenant, [deletion]);
   // A header, because clients expect Prometheus' 204, which has no body.
   reply.header("X-Muninn-Deletion-Id", deletion.id);
   logger.info(
@@ -129,7 +133,8 @@ async function finishDeletion(
   if (pending === undefined) {
     if (!(await readFinishedDeletions(bucket, tenant)).some((one) => one.id === id))
       throw badData(`invalid parameter "id": the tenant has no series deletion ${quoteGo(id)}`);
-    return deletions.learn(tenant, list);
+    deletions.learn(tenant, list);
+    return await deps.announce(tenant, []);
   }
   reply.code(202);
   if (pending.isFinal) return;

@@ -1,8 +1,8 @@
-/** The calls about series deletions that compactors and distributors make to ingesters. */
+/** The calls about series deletions. */
 import * as z from "zod";
 import type { SeriesDeletion } from "../../blocks/deletions/series-deletions.ts";
 import type { Calls } from "../http/call.ts";
-import { jsonRequest, jsonResponse, TENANT_ONLY } from "../http/codecs.ts";
+import { jsonRequest, jsonResponse, NO_CONTENT, TENANT_ONLY } from "../http/codecs.ts";
 
 export interface DeletionConfirmer {
   /** Applies the final requests that the ingester finds in its own bucket. Resolves to those of `ids` that it has applied. */
@@ -49,5 +49,25 @@ export const DELETION_LIST_CALLS: Calls<DeletionLister> = {
     timeoutMs: 5_000,
     request: TENANT_ONLY,
     response: jsonResponse<readonly SeriesDeletion[]>(z.array(deletion)),
+  },
+};
+
+/** A distributor, as the route that changes a tenant's list calls it. */
+export interface DeletionListener {
+  deletionsChanged(
+    tenant: string,
+    added: readonly SeriesDeletion[],
+    signal?: AbortSignal,
+  ): Promise<void>;
+}
+
+export const DELETION_CHANGE_CALLS: Calls<DeletionListener> = {
+  deletionsChanged: {
+    path: "distributor/deletions-changed",
+    operation: "/muninn.Distributor/DeletionsChanged",
+    // After this, a distributor that is cut off from the caller reads the list again by itself.
+    timeoutMs: 5_000,
+    request: jsonRequest<readonly SeriesDeletion[]>(z.array(deletion)),
+    response: NO_CONTENT,
   },
 };

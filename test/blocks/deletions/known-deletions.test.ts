@@ -29,6 +29,8 @@ const DELETION = { id: ulid(1), selectors: ["m"], minTimeMs: 0, maxTimeMs: 99, r
 const STALE_MS = KNOWN_DELETIONS_DEFAULTS.disabledPeriodMs;
 const DOWN = (): Promise<void> => Promise.reject(new OpError("object-storage-unavailable", "down"));
 
+const announce = async () => undefined;
+
 function querier(adminApiEnabled: boolean) {
   const clock = new TestClock();
   const bucket = new MemoryBucket(clock);
@@ -148,7 +150,7 @@ test("delete_series up to now is refused after both clocks have stepped back [sl
   later.mock.restore();
   await using app = Fastify();
   app.addHook("onRequest", async (request) => void Object.assign(request, { tenant: "t" }));
-  const own = { random: new SeededRandom(1), deletions };
+  const own = { random: new SeededRandom(1), announce, deletions };
   registerDeletionRoutes(app, { prometheusPrefix: "", onRequest: [] }, { ...deps, ...own });
   const post = (end: string) =>
     app.inject().post(`/api/v1/admin/tsdb/delete_series?match[]=m${end}`);
@@ -179,7 +181,11 @@ test("delete_series ends at the bucket's time on a process whose clock is wrong"
     const { deps, deletions, bucket, clock } = querier(true);
     await using app = Fastify();
     app.addHook("onRequest", async (request) => void Object.assign(request, { tenant: "t" }));
-    const own = { clock: new TestClock(clock.nowMs() + aheadMs), random: new SeededRandom(1) };
+    const own = {
+      clock: new TestClock(clock.nowMs() + aheadMs),
+      random: new SeededRandom(1),
+      announce,
+    };
     const options = { prometheusPrefix: "", onRequest: [] };
     registerDeletionRoutes(app, options, { ...deps, ...own, deletions });
     const response = await app.inject().post("/api/v1/admin/tsdb/delete_series?match[]=m");
@@ -194,7 +200,7 @@ test("delete_series stores one request when its write landed but is reported as 
   const { deps, deletions, bucket, clock } = querier(true);
   await using app = Fastify();
   app.addHook("onRequest", async (request) => void Object.assign(request, { tenant: "t" }));
-  const own = { clock, random: new SeededRandom(1), deletions };
+  const own = { clock, random: new SeededRandom(1), announce, deletions };
   registerDeletionRoutes(app, { prometheusPrefix: "", onRequest: [] }, { ...deps, ...own });
   const unconfirmed = (key: string, body: Uint8Array) => bucket.put(key, body).then(() => false);
   t.mock.method(bucket, "putIf", unconfirmed, { times: 1 });
