@@ -10,6 +10,7 @@ import {
   finalizeDeletions,
   readDeletions,
 } from "../../src/blocks/deletions/deletions-store.ts";
+import { openRemoteBlock } from "../../src/blocks/remote-block.ts";
 import { restartSafety } from "../../src/replication/restart-safety.ts";
 import type { Queryable } from "../../src/storage/queryable.ts";
 import { oneThread } from "../lifecycle/one-thread.ts";
@@ -125,6 +126,11 @@ class DeletionRun {
     }
     for (const { process } of cluster.ingesters.toReversed().slice(0, this.#plan.flushed))
       await process?.ingester?.flush();
+    // A tenant's first upload reads the list and applies the request, which later ones do not.
+    if (this.#plan.hazard === "upload-during-call") {
+      const { shipping } = cluster.ingesters[0]!.process!.ingester!.localData;
+      await shipping!.confirmDeletions(TENANT, [], new AbortController().signal);
+    }
     const hazard = this.#hazard();
     const selectors = [`{job="${JOB}"}`];
     const request = { id: ID, selectors, minTimeMs, maxTimeMs, requestedAtMs: clock.nowMs() };
@@ -141,6 +147,7 @@ class DeletionRun {
         await this.#push(pushOf(round, firstMs + round * ROUND_MS + 1));
     }
     await hazard;
+    await this.#checkBucket();
     await this.#untilSafe();
     // A start must not apply the request to the backfill.
     for (const node of cluster.ingesters.slice(0, 2)) {
@@ -152,6 +159,7 @@ class DeletionRun {
     await cluster.sleep(3_000);
     this.#isOver = true;
     await reading;
+    await this.#checkBucket();
     if (!(await this.#query())) this.faults.add("the last query failed or warned");
   }
 
@@ -282,6 +290,18 @@ class DeletionRun {
     }
   }
 
+  /** A query would hide what is in a block that it does not read yet. */
+  async #checkBucket(): Promise<void> {
+    const { bucket } = this.cluster;
+    for (const { key } of await Array.fromAsync(bucket.list(`${TENANT}/`))) {
+      const [, ulid = "", file] = key.split("/");
+      if (file !== "meta.json") continue;
+      const block = await openRemoteBlock(bucket, TENANT, ulid, { hidesDeleted: true });
+      const set = await this.#select({ select: (_, request) => block.select(request) });
+      this.#checkDeleted("the bucket", readSeriesSet(set!));
+    }
+  }
+
   #checkDeleted(who: string, found: Record<string, [number, string][]>): void {
     const all = Object.entries(found).flatMap(([key, samples]) =>
       samples.map(([ms]) => `${key} ${ms}`),
@@ -290,7 +310,7 @@ class DeletionRun {
     if (back !== undefined) this.faults.add(`${who} has the deleted sample ${back}`);
   }
 
-  async #select(source: Queryable) {
+  async #select(source: Pick<Queryable, "select">) {
     const nowMs = this.cluster.clock.nowMs();
     return await source
       .select(TENANT, {

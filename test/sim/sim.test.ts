@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { LocalBlocks } from "../../src/ingester/local-blocks.ts";
+import { Shipping } from "../../src/ingester/shipping.ts";
 import { RingMember } from "../../src/replication/ring-member.ts";
 import { SILENT } from "../testkit/loggers.ts";
 import { planDeletionRun, runDeletion } from "./deletion-run.ts";
@@ -27,6 +28,14 @@ for (const seed of [3, 6, 7]) {
 test("a deletion that no ingester applies is noticed [slow]", async (t) => {
   t.mock.method(LocalBlocks.prototype, "addTombstones", async () => undefined);
   assert.match((await runDeletion(planDeletionRun(3), SILENT)).join(), /has the deleted sample/);
+});
+
+test("a confirmation that does not wait for a running upload is noticed [slow]", async (t) => {
+  function confirm(this: Shipping, tenant: string, ids: readonly string[], signal: AbortSignal) {
+    return this.deletions.confirm(tenant, ids, signal);
+  }
+  t.mock.method(Shipping.prototype, "confirmDeletions", confirm);
+  assert.match((await runDeletion(planDeletionRun(2), SILENT)).join(), /has the deleted sample/);
 });
 
 test("a seed replays exactly [slow]", async () => {
