@@ -96,7 +96,7 @@ test("who cannot be estimated is asked: an ingester does not answer, or not in t
   };
   const source = new MemoryQueryable({});
   await using api = queryFixture([source], { workerFile: STAND_IN }, failing);
-  api.setLimits({ maxEstimatedFetchedChunksPerQueryMultiplier: 1 });
+  api.setLimits({ maxFetchedChunksPerQuery: 1000, maxEstimatedFetchedChunksPerQueryMultiplier: 1 });
   assert.equal((await api.get("query?query=up")).status, 200);
 
   let asked = false;
@@ -108,7 +108,10 @@ test("who cannot be estimated is asked: an ingester does not answer, or not in t
     },
   };
   await using slow = queryFixture([source], { workerFile: STAND_IN }, silent);
-  slow.setLimits({ maxEstimatedFetchedChunksPerQueryMultiplier: 1 });
+  slow.setLimits({
+    maxFetchedChunksPerQuery: 1000,
+    maxEstimatedFetchedChunksPerQueryMultiplier: 1,
+  });
   const answer = slow.get("query?query=up");
   while (!asked) await slow.clock.advance(0);
   await slow.clock.advance(1000);
