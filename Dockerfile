@@ -1,5 +1,5 @@
 # Stage 1 builds dist/, which contains the dependencies.
-FROM node:24-slim AS build
+FROM node:26-slim AS build
 WORKDIR /muninn
 COPY package.json package-lock.json ./
 RUN npm ci --ignore-scripts --no-audit --no-fund
@@ -7,7 +7,7 @@ COPY . .
 RUN npm run build
 
 # Stage 2 runs in /, so the default data directory ./data is the volume.
-FROM node:24-slim
+FROM node:26-slim
 COPY --from=build /muninn/package.json /muninn/
 COPY --from=build /muninn/dist /muninn/dist
 COPY bin /muninn/bin

@@ -1,23 +1,15 @@
 #!/usr/bin/env node
-/*
- * Starts Muninn on Node 24 or newer: from the bundle in dist/, or from src/ if that has changed since the build. If this Node is
- * older, the one that npm installs with Muninn takes over: same arguments, same streams, same exit code, signals passed on.
- * Must parse on Node 12, so that an old one can say what is missing: no syntax after ES2019, no top-level await.
- * (The file is an ES module by package.json, hence the imports.)
- */
-import { createRequire } from "module";
-import { dirname, join } from "path";
-import { fileURLToPath, pathToFileURL } from "url";
+// Starts Muninn from the bundle in dist/, or from src/ if that has changed since the build. An old Node must get as far as its refusal.
+import { createRequire } from "node:module";
+import { dirname, join } from "node:path";
+import { fileURLToPath, pathToFileURL } from "node:url";
 
 // An import of fs would also load its streams and promises, which `--version` does not need.
 const load = createRequire(import.meta.url);
 const { closeSync, existsSync, openSync, readdirSync, readFileSync, statSync } = load("fs");
 
-const NODE_MAJOR_MIN = 24;
-/** Marks the process that an older Node has started. */
-const HANDED_OVER = "MUNINN_HANDED_OVER";
+const NODE_MAJOR_MIN = 26;
 const root = dirname(dirname(fileURLToPath(import.meta.url)));
-const launcher = join(root, "bin", "muninn.js");
 const MODULES = join(root, "dist", "modules");
 const KEEP_OPEN_AFTER_MS = 1000;
 const SMALL_MEMORY_BYTES = 2 ** 30;
@@ -43,7 +35,7 @@ if (process.platform !== "win32") process.on("SIGUSR1", ignore).on("SIGUSR2", ig
 if (Number(process.versions.node.split(".")[0]) >= NODE_MAJOR_MIN) {
   start().catch(fail);
 } else {
-  startNewerNode();
+  fail(new Error(`muninn needs Node ${NODE_MAJOR_MIN} or newer, and this is ${process.version}`));
 }
 
 /**
@@ -65,7 +57,6 @@ async function start() {
     reuseLargeBuffers();
   }
   registerHooks({ resolve: resolveOwnModule });
-  if (process.env[HANDED_OVER] !== undefined) endWithLauncher();
   if (hasNewerSources()) return await import("../src/cli/main.ts");
   // The binary has no such folder.
   if (existsSync(MODULES)) registerHooks({ load: keepModulesOpen() });
@@ -73,7 +64,7 @@ async function start() {
 }
 
 function memoryBytes() {
-  const limitBytes = (process.constrainedMemory && process.constrainedMemory()) || Infinity;
+  const limitBytes = process.constrainedMemory() || Infinity;
   return Math.min(limitBytes, load("os").totalmem());
 }
 
@@ -105,16 +96,12 @@ function needsDescriptors() {
   return process.connected || process.argv.some((word) => /\/(dev|proc\/self)\/fd\//.test(word));
 }
 
-function environmentWith(settings) {
-  const options = settings && settings.NODE_OPTIONS && { NODE_OPTIONS: settings.NODE_OPTIONS };
-  return Object.assign({}, settings, process.env, options);
-}
-
 /** glibc and V8 read them only when a program starts. The process keeps its ID. */
 function restartWith(settings) {
   const before = load("node:sea").isSea() ? [] : process.execArgv.concat(process.argv[1]);
   const words = [process.execPath].concat(before, process.argv.slice(2));
-  process.execve(process.execPath, words, environmentWith(settings));
+  const options = settings.NODE_OPTIONS && { NODE_OPTIONS: settings.NODE_OPTIONS };
+  process.execve(process.execPath, words, { ...settings, ...process.env, ...options });
 }
 
 /**
@@ -169,66 +156,6 @@ function resolveOwnModule(specifier, context, next) {
     return next(specifier, context);
   }
   return { url: new URL(specifier, parent).href, format: own.format, shortCircuit: true };
-}
-
-/** SIGKILL cannot be passed on, and a server that outlived its launcher would keep the ports and the data directory. */
-function endWithLauncher() {
-  delete process.env[HANDED_OVER];
-  const end = () => process.kill(process.pid, "SIGKILL");
-  if (!process.connected) return end();
-  process.on("disconnect", end);
-  process.send("booted", ignore);
-  process.channel.unref();
-}
-
-function startNewerNode() {
-  const node = newerNode();
-  if (node === undefined) {
-    fail(
-      new Error(
-        "muninn needs Node " +
-          NODE_MAJOR_MIN +
-          " or newer, and this is " +
-          process.version +
-          ". `npm ci` in " +
-          root +
-          " installs one beside the program, as does `npm install` of the package (optional dependencies must not be left out); or start bin/muninn.js with a newer Node.",
-      ),
-    );
-    return;
-  }
-  const child = load("child_process").spawn(node, [launcher].concat(process.argv.slice(2)), {
-    stdio: ["inherit", "inherit", "inherit", "ipc"],
-    env: Object.assign(environmentWith(memorySettings()), { [HANDED_OVER]: "1" }),
-  });
-  const forward = (signal) => child.kill(signal);
-  // A terminal sends SIGINT to both; it is for the child alone to act on it.
-  process.on("SIGTERM", forward).on("SIGINT", process.stdin.isTTY ? ignore : forward);
-  // A child that is still booting would die of SIGHUP, and has yet to read its files.
-  if (survivesHangUp) child.once("message", () => process.on("SIGHUP", forward));
-  else process.on("SIGHUP", forward);
-  child.on("error", fail);
-  child.on("exit", (code, signal) => {
-    if (signal === null) {
-      process.exit(code);
-    } else {
-      // Ends as the child ended, so that a supervisor sees the signal.
-      process.removeAllListeners(signal);
-      process.kill(process.pid, signal);
-    }
-  });
-}
-
-/** By its package, wherever npm has put that: beside Muninn's own, or hoisted above it. */
-function newerNode() {
-  const system = { win32: "win", darwin: "bin-darwin" }[process.platform] || process.platform;
-  const file = process.platform === "win32" ? "node.exe" : "node";
-  try {
-    return load.resolve("node-" + system + "-" + process.arch + "/bin/" + file);
-  } catch {
-    const linked = join(root, "node_modules", ".bin", file);
-    return existsSync(linked) ? linked : undefined;
-  }
 }
 
 function fail(error) {

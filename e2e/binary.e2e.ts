@@ -230,7 +230,7 @@ for (const [backend, flag] of [
 
 test("the licenses of Node and of the bundled packages come with it", () => {
   for (const name of [
-    /^Node\.js is licensed/m,
+    /^Node\.js$/m,
     /^fastify$/m,
     /^uplot$/m,
     /^@azure\/storage-blob$/m,

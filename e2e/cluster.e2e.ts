@@ -129,7 +129,7 @@ test("one ingester is frozen", async (context) => {
   const before = await distributor.memoryMebibytes();
   frozen.freeze();
   let highest = before;
-  for (const endMs = performance.now() + FREEZE_MS; performance.now() < endMs; ) {
+  for (const endMs = performance.now() + FREEZE_MS; performance.now() < endMs;) {
     await delay(500);
     highest = Math.max(highest, await distributor.memoryMebibytes());
   }

@@ -5,7 +5,7 @@ import { cp, mkdir, readdir, readFile, utimes } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
 import { promisify } from "node:util";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import protobuf from "protobufjs";
 import { compressSync } from "snappy";
 import { histogramRuns, type MixedSample } from "../test/testkit/histograms.ts";
@@ -24,8 +24,8 @@ const START_MS = Math.floor(Date.now() / (2 * HOUR_MS) - 36) * 2 * HOUR_MS;
 const EVERYTHING = "h[2h]";
 
 /** Every fourth series has floats in between. */
-function generated(startMs: number): MixedSample[][] {
-  return fc.sample(histogramRuns(200), { seed: 7, numRuns: 40 }).map((run, series) =>
+async function generated(startMs: number): Promise<MixedSample[][]> {
+  return (await fc.sample(histogramRuns(200), { seed: 7, numRuns: 40 })).map((run, series) =>
     run.map((one, i) => {
       const isFloat = series % 4 === 0 && i % 50 >= 40;
       return [startMs + 1000 + 15_000 * i, isFloat ? i : one] as const;
@@ -141,7 +141,7 @@ function rounded({ result }: QueryResult): string[] {
 
 test("replicas that Prometheus wrote are merged into a block that it reads", SKIP, async () => {
   await using folder = await temporaryFolder("histogram-blocks");
-  const series = generated(START_MS);
+  const series = await generated(START_MS);
   const endMs = START_MS + HOUR_MS;
   const bucket = join(folder.path, "muninn/blocks/t");
   for (const gap of [3, 5]) {
@@ -210,7 +210,7 @@ test("a sidecar serves the histograms in the head of its Prometheus", SKIP, asyn
   await using folder = await temporaryFolder("histogram-sidecar");
   const nowMs = Date.now();
   await using prometheus = await startPrometheus(folder.path);
-  await push(prometheus, generated(nowMs - HOUR_MS));
+  await push(prometheus, await generated(nowMs - HOUR_MS));
   await using muninn = await Muninn.start({
     dataDirectory: join(folder.path, "muninn"),
     flags: [

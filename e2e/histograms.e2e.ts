@@ -7,7 +7,7 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { request } from "undici";
 import { Cluster } from "./harness/cluster.ts";
 import { compactAtOnce, compacted, listBlocks } from "./harness/compaction.ts";
@@ -84,7 +84,7 @@ test("native histograms, exemplars and metadata of a real Prometheus, by both pr
   const queriesAgree = async (muninn: Muninn): Promise<void> => {
     const found: string[] = [];
     answered = 0;
-    for (const question of [...everything, ...questions(startMs, endMs, SEED + stage++)]) {
+    for (const question of [...everything, ...(await questions(startMs, endMs, SEED + stage++))]) {
       found.push(...(await differences(muninn, question)));
     }
     assert.equal(found.length, 0, found.slice(0, 20).join("\n"));
@@ -189,10 +189,10 @@ function startPrometheus(folder: string, target: Target, muninn: Muninn): Promis
   });
 }
 
-function questions(startMs: number, endMs: number, seed: number): Question[] {
+async function questions(startMs: number, endMs: number, seed: number): Promise<Question[]> {
   const [start, end] = [seconds(startMs), seconds(endMs)];
   const generated = fc.tuple(QUERIES, fc.option(fc.integer({ min: 1, max: 100 }), { freq: 2 }));
-  return fc.sample(generated, { numRuns: RUNS, seed }).map(([query, percent]): Question => {
+  return (await fc.sample(generated, { numRuns: RUNS, seed })).map(([query, percent]): Question => {
     if (percent === null)
       return { path: "query_range", parameters: { query, start, end, step: "0.9" } };
     const time = seconds(startMs + Math.floor(((endMs - startMs) * percent) / 100));

@@ -44,7 +44,9 @@ async function serve(block: string | undefined, data: readonly Series[], flags =
   const port = await freePort();
   const listen = `-server.http-listen-address=127.0.0.1 -server.http-listen-port=${port}`;
   const replace = { "muninn -": `muninn ${listen} ${flags} -` };
-  stack.adopt(startBlock(block, { directory, replace }), async (it) => void (await it.stop()));
+  stack.adopt(startBlock(block, { directory, replace }), async (it) => {
+    await it.stop();
+  });
   const url = `http://127.0.0.1:${port}`;
   await pollUntil("a stored push", 4 * WAIT_MS, async () => {
     const headers = { ...WRITE_HEADERS, "x-scope-orgid": TENANT };
@@ -156,7 +158,9 @@ test("a long query reads samples, and the shared caches are used", {
     ["memcached", ["-l", "127.0.0.1", "-p", memcached, "-u", userInfo().username]],
   ] as const) {
     const program = new Program({ name: command, command, arguments: words });
-    stack.defer(async () => void (await program.stop("SIGKILL")));
+    stack.defer(async () => {
+      await program.stop("SIGKILL");
+    });
   }
   const [caches = ""] = blocksOf("query/speed.md", "Caches", "yaml");
   const configFile = join(folder.path, "muninn.yaml");

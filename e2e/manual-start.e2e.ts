@@ -23,7 +23,9 @@ async function serve(block: string | undefined, directory: string, stack: AsyncD
   const port = await freePort();
   const listen = `-server.http-listen-address=127.0.0.1 -server.http-listen-port=${port}`;
   const program = startBlock(block, { directory, replace: { "muninn -": `muninn ${listen} -` } });
-  stack.defer(async () => void (await program.stop()));
+  stack.defer(async () => {
+    await program.stop();
+  });
   await pollUntil("a start", WAIT_MS, () => program.exit ?? program.output.match(/msg=ready/)?.[0]);
   assert.equal(program.exit, undefined, program.output);
   return `127.0.0.1:${port}`;

@@ -7,7 +7,7 @@ import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
 import { isDeepStrictEqual } from "node:util";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { request } from "undici";
 import { GENERATED } from "../test/promql/generator/grammar.ts";
 import { print } from "../test/promql/generator/query-node.ts";
@@ -120,7 +120,7 @@ test("parse_query and runtimeinfo beside Prometheus", {
   const base = `${muninn.url}/prometheus`;
 
   await t.test(`parse_query, SEED=${SEED} RUNS=${RUNS}`, async () => {
-    const generated = fc.sample(EXPRESSIONS, { numRuns: RUNS, seed: SEED });
+    const generated = await fc.sample(EXPRESSIONS, { numRuns: RUNS, seed: SEED });
     const differences: string[] = [];
     let trees = 0;
     for (const query of new Set([

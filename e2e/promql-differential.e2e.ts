@@ -8,7 +8,7 @@
  */
 import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { DATA_MIDDLE_MS, GENERATED } from "../test/promql/generator/grammar.ts";
 import { print, type QueryNode, shrink, some } from "../test/promql/generator/query-node.ts";
 import { isTolerated, referenceLacks } from "./harness/later-fixes.ts";
@@ -94,7 +94,7 @@ describe("generated queries have the same answers", { skip: unlessInstalled("pro
   });
 
   test(`SEED=${SEED} RUNS=${RUNS}`, async () => {
-    const waiting = fc.sample(questions, { numRuns: RUNS, seed: SEED });
+    const waiting = await fc.sample(questions, { numRuns: RUNS, seed: SEED });
     let explained = 0;
     let fixed = 0;
     const differing: Question[] = [];

@@ -1,7 +1,7 @@
 /** Generated queries over native histograms that change their layout and type: Muninn and Prometheus give the same. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { request } from "undici";
 import {
   histogramData,
@@ -39,7 +39,7 @@ test("queries over native histograms agree with Prometheus", {
   });
   // Within one hour: the two cut chunks at different times across a block's end, and `==` sees a chunk's empty buckets.
   const startMs = (Math.floor(Date.now() / HOUR_MS) - 1) * HOUR_MS + 60_000;
-  const data = histogramData(SEED, startMs);
+  const data = await histogramData(SEED, startMs);
   for (let i = 0; i < SCRAPES; i++) {
     const scrape = data.map(({ labels, samples }) => writtenSeries(labels, [samples[i]!]));
     const pushed = await muninn.push(TENANT, scrape);
@@ -64,7 +64,7 @@ test("queries over native histograms agree with Prometheus", {
     return [JSON.parse(body) as Answer, JSON.parse(theirs) as Answer];
   };
   let filled = 0;
-  for (const generated of new Set(fc.sample(histogramQuery, { seed: SEED, numRuns: 600 }))) {
+  for (const generated of new Set(await fc.sample(histogramQuery, { seed: SEED, numRuns: 600 }))) {
     // Prometheus 3.5 skips the buckets of a query's first selector if only counts and sums are used, and then misses resets.
     const query = `nothing or (${generated})`;
     const [ours, theirs] = await ask(query);

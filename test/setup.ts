@@ -11,7 +11,7 @@ if (isMainThread) {
   if (directory !== undefined) process.env["NODE_COMPILE_CACHE"] = dirname(directory);
 
   // Imported dynamically so that they come from the compile cache.
-  const { default: fc } = await import("fast-check");
+  const fc = await import("fast-check");
   const { SEED } = await import("./testkit/seed.ts");
   fc.configureGlobal({ seed: SEED });
 

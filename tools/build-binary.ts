@@ -4,7 +4,7 @@
  */
 import { execFileSync } from "node:child_process";
 import {
-  copyFileSync,
+  existsSync,
   globSync,
   mkdirSync,
   readFileSync,
@@ -12,17 +12,11 @@ import {
   rmSync,
   writeFileSync,
 } from "node:fs";
-import { createRequire } from "node:module";
-import { basename } from "node:path";
+import { basename, join } from "node:path";
 import { build } from "esbuild";
-import { licenses } from "./licenses.ts";
 
 const WORK = "build/parts";
 const TARGET = "build/muninn";
-/** Fixed by Node: marks an executable that carries an application. */
-const FUSE = "NODE_SEA_FUSE_fce680ab2cc467b6e072b8b5df1996b2";
-
-const require = createRequire(import.meta.url);
 
 if (process.platform !== "linux") {
   console.error(
@@ -50,32 +44,29 @@ writeFileSync(
   `${WORK}/sea.json`,
   JSON.stringify({
     main: `${WORK}/loader.cjs`,
-    output: `${WORK}/sea.blob`,
+    output: `${WORK}/muninn`,
     disableExperimentalSEAWarning: true,
     assets: Object.fromEntries(assets.map((path) => [basename(path), path])),
   }),
 );
-execFileSync(process.execPath, [`--experimental-sea-config=${WORK}/sea.json`]);
-copyFileSync(process.execPath, `${WORK}/muninn`);
-const postject = require("postject") as {
-  inject(
-    file: string,
-    name: string,
-    data: Buffer,
-    options: { sentinelFuse: string },
-  ): Promise<void>;
-};
-await postject.inject(`${WORK}/muninn`, "NODE_SEA_BLOB", readFileSync(`${WORK}/sea.blob`), {
-  sentinelFuse: FUSE,
-});
+execFileSync(process.execPath, [`--build-sea=${WORK}/sea.json`]);
 renameSync(`${WORK}/muninn`, TARGET);
 writeFileSync(
   `${TARGET}-licenses.txt`,
-  [
-    readFileSync("LICENSE", "utf8"),
-    licenses([process.execPath]),
-    readFileSync("dist/licenses.txt", "utf8"),
-  ].join("\n\n---\n\n"),
+  [readFileSync("LICENSE", "utf8"), nodeLicense(), readFileSync("dist/licenses.txt", "utf8")].join(
+    "\n\n---\n\n",
+  ),
 );
 rmSync(WORK, { recursive: true });
 console.log(`built ${TARGET}`);
+
+/** Node's archives and images have the text beside `bin`; other installations leave it out. */
+function nodeLicense(): string {
+  const file = join(process.execPath, "../../LICENSE");
+  const address = `https://github.com/nodejs/node/blob/${process.version}/LICENSE`;
+  if (existsSync(file)) return `Node.js\n\n${readFileSync(file, "utf8")}`;
+  console.warn(
+    `${file} is missing: before you distribute the binary, add ${address} to its licenses`,
+  );
+  return `Node.js\n\nsee ${address}`;
+}

@@ -66,14 +66,14 @@ export function buildDeb(folder: string): void {
   rmSync(STAGE, { recursive: true });
 }
 
-/** The libraries are those that Node 24 needs. */
+/** The libraries are those that Node 26 needs. */
 function control(version: string, architecture: string, sizeBytes: number): string {
   return `Package: muninn
 Version: ${version}
 Architecture: ${architecture}
 Maintainer: ${process.env["DEB_MAINTAINER"] || "Muninn <muninn@localhost>"}
 Installed-Size: ${Math.ceil(sizeBytes / 1024)}
-Depends: adduser, init-system-helpers (>= 1.52), libc6 (>= 2.28), libgcc-s1, libstdc++6 (>= 8)
+Depends: adduser, init-system-helpers (>= 1.52), libatomic1, libc6 (>= 2.28), libgcc-s1, libstdc++6 (>= 8)
 Recommends: ca-certificates
 Section: net
 Priority: optional

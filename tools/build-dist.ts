@@ -93,7 +93,7 @@ const { metafile } = await build({
   splitting: true,
   format: "esm",
   platform: "node",
-  target: "node24",
+  target: "node26",
   sourcemap: true,
   sourcesContent: false,
   legalComments: "none",

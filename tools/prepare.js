@@ -1,6 +1,6 @@
 /*
  * npm's `prepare` step. `npm pack` and `npm install --global .` run it in a fresh clone without installing anything first,
- * so the build's tools and its Node 24 may be missing. Plain JavaScript for that reason.
+ * so the build's tools may be missing.
  */
 import { execSync } from "node:child_process";
 import { existsSync } from "node:fs";

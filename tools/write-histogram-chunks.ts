@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { setTimeout } from "node:timers/promises";
 import { gzipSync } from "node:zlib";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import protobuf from "protobufjs";
 import { CUSTOM_BUCKETS_SCHEMA, type Histogram, RESET_HINT } from "../src/model/histogram.ts";
 import { encodeHistogram } from "../src/wire/histogram.ts";
@@ -30,7 +30,7 @@ const edges = [
 ];
 
 const series: Histogram[][] = [
-  ...fc.sample(histogramRuns(40), { seed: 1, numRuns: 20 }),
+  ...(await fc.sample(histogramRuns(40), { seed: 1, numRuns: 20 })),
   ...[false, true].flatMap((isFloat) => [
     run(200, (i) => ({ isFloat, schema: 3, positiveBuckets: growing(i, 12 + (i >> 5)) })),
     run(30, (i) => ({ isFloat, negativeBuckets: growing(i, 150) })),

@@ -19,7 +19,7 @@ jobs:
     timeout-minutes: 90
     # .ci/run installs Debian's packages. The tests mount file systems and create network namespaces.
     container:
-      image: node:24-bookworm
+      image: node:26-bookworm
       options: --privileged --init
     steps:
       - uses: actions/checkout@v5

@@ -41,7 +41,7 @@ export async function untilAtRest(url: string): Promise<void> {
   const next = async (round: Round): Promise<void> =>
     await completed(url, round, (await count(url, `${round}_started`)) + 1);
   await completed(url, "block_cleanup", 1);
-  for (let before = -1, jobs = 0; jobs !== before; ) {
+  for (let before = -1, jobs = 0; jobs !== before;) {
     before = await count(url, "group_compaction_runs_started");
     await next("runs");
     await next("block_cleanup");

@@ -94,7 +94,7 @@ function roughSeries(source: Source, rounds: Rounds): DaySeries[] {
   const life = isOfPod ? POD_LIFE_MS / rounds.intervalMs : Infinity;
   const age = hash2(target, 5, SEED) % life;
   const parts: DaySeries[] = [];
-  for (let from = rounds.first; from < end; ) {
+  for (let from = rounds.first; from < end;) {
     const pod = Math.floor((from + age) / life);
     const replacedAt = (pod + 1) * life - age;
     if (isOfPod && (from + age) % life === 0) source.walk.value = Number.NaN;

@@ -56,7 +56,7 @@ function batchesOf(shard: Encoded[], seed: number): Encoded[][] {
     [shard[i], shard[other]] = [shard[other] as Encoded, shard[i] as Encoded];
   }
   const batches: Encoded[][] = [];
-  for (let from = 0; from < shard.length; ) {
+  for (let from = 0; from < shard.length;) {
     const left = shard.length - from;
     const size = BATCH_MIN + (hash2(from, ~seed, SEED) % (BATCH_MAX - BATCH_MIN + 1));
     const isRestTooSmall = left - size < BATCH_MIN;

@@ -38,7 +38,9 @@ export class TestRedis implements AsyncDisposable {
     const port = await freePort();
     const place = ["--bind", "127.0.0.1", "--port", `${port}`, "--dir", folder.path, "--save", ""];
     const program = new Program({ name: "redis", command: "redis-server", arguments: place });
-    open.defer(async () => void (await program.stop("SIGKILL")));
+    open.defer(async () => {
+      await program.stop("SIGKILL");
+    });
     const client = await openRedis({ ...REDIS_OPTIONS, endpoints: [{ host: "127.0.0.1", port }] });
     await pollUntil("Redis to answer", 30_000, async () => {
       assert.equal(await client.get("nothing"), null);

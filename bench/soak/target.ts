@@ -51,7 +51,7 @@ export class Target implements AsyncDisposable {
       method: body === undefined ? "GET" : "POST",
       headers: { ...headers, "x-scope-orgid": tenant },
       body: body ?? null,
-      signal,
+      signal: signal ?? null,
     });
   }
 

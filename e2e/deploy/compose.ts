@@ -79,10 +79,9 @@ export async function checkCompose(folder: string, s3: S3Server): Promise<void> 
   await using stack = new AsyncDisposableStack();
   const containers = stack.use(new Containers());
   const run = (command: string, ...words: readonly string[]): Program =>
-    stack.adopt(
-      new Program({ name: command, command, arguments: words }),
-      async (program) => void (await program.stop("SIGKILL")),
-    );
+    stack.adopt(new Program({ name: command, command, arguments: words }), async (program) => {
+      await program.stop("SIGKILL");
+    });
 
   await s3.makeBucket(/-name (\S+)/.exec(service("create-bucket").entrypoint.join(" "))?.[1] ?? "");
   containers.addresses.set("s3:8333", s3.endpoint);

@@ -146,7 +146,9 @@ async function boot(folder: string, stack: AsyncDisposableStack): Promise<Run> {
     command: "unshare",
     arguments: [...namespaces, "--kill-child", script, folder, cgroup],
   });
-  stack.defer(async () => void (await system.stop("SIGKILL")));
+  stack.defer(async () => {
+    await system.stop("SIGKILL");
+  });
   const init = await pollUntil("systemd to start", WAIT_MS, async () => {
     if (system.exit !== undefined) return "";
     const pid = (await shell(folder, "pgrep", "-x", "-P", String(system.pid), "systemd")).trim();

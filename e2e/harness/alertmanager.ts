@@ -34,5 +34,11 @@ export async function startAlertmanager(folder: string): Promise<Alertmanager> {
     return alerts.map(({ labels }) => labels);
   };
   await pollUntil("Alertmanager to be ready", 30_000, firing);
-  return { url, firing, [Symbol.asyncDispose]: async () => void (await program.stop("SIGKILL")) };
+  return {
+    url,
+    firing,
+    [Symbol.asyncDispose]: async () => {
+      await program.stop("SIGKILL");
+    },
+  };
 }

@@ -104,7 +104,7 @@ export class ClusterWriter {
 
   async #send(connection: number): Promise<void> {
     const { tenant, pauseMs, targets } = this.#options;
-    for (let turn = connection, retryMs = RETRY_MS; !this.#isStopped; ) {
+    for (let turn = connection, retryMs = RETRY_MS; !this.#isStopped;) {
       const request = this.#acknowledged[connection] ?? 0;
       const body = encodeBody(this.#series(connection, request));
       const muninns = targets();

@@ -75,5 +75,10 @@ async function started(
   }).catch((cause: unknown) => {
     throw new Error(`${command} did not start:\n${program.output}`, { cause });
   });
-  return { url, [Symbol.asyncDispose]: async () => void (await program.stop("SIGKILL")) };
+  return {
+    url,
+    [Symbol.asyncDispose]: async () => {
+      await program.stop("SIGKILL");
+    },
+  };
 }

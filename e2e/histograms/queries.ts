@@ -1,5 +1,5 @@
 /** Generated queries over the series of exposition.ts, and what it means for two responses to agree. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { comparableNotes, referenceLacks } from "../harness/later-fixes.ts";
 import { labelKey, parseValue } from "../harness/query.ts";
 

@@ -174,7 +174,9 @@ export class ControlPlane implements AsyncDisposable {
   #run(command: string, ...words: readonly string[]): void {
     const program = new Program({ name: command, command, arguments: words });
     this.#programs.push(program);
-    this.#stack.defer(async () => void (await program.stop("SIGKILL")));
+    this.#stack.defer(async () => {
+      await program.stop("SIGKILL");
+    });
   }
 
   async #until(what: string, probe: () => Promise<boolean>): Promise<void> {

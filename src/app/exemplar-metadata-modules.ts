@@ -51,7 +51,9 @@ export const exemplarMetadataWriteModules: readonly Module<Parts>[] = [
           sidecarFor: ({ instance: { id, address } }) =>
             sidecars.clientFor({ instanceId: id, address }),
         },
-        stop: async () => void (await Promise.all([ingesters.close(), sidecars.close()])),
+        stop: async () => {
+          await Promise.all([ingesters.close(), sidecars.close()]);
+        },
       };
     },
   ),

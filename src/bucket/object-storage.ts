@@ -99,7 +99,9 @@ export class ObjectStorage {
     if (first === undefined) this.noteHealth("it has not responded yet");
     else if (isRefusal(first)) throw first;
     if (this.gate !== undefined) return;
-    this.#timer = every(this.#clock, CHECK_PERIOD_MS, async () => void (await this.#check()));
+    this.#timer = every(this.#clock, CHECK_PERIOD_MS, async () => {
+      await this.#check();
+    });
   }
 
   async stop(): Promise<void> {

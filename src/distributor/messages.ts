@@ -283,9 +283,7 @@ export function haClustersText(clustersMax: number): string {
 }
 
 export type InstanceLimitName =
-  | "max_ingestion_rate"
-  | "max_inflight_push_requests"
-  | "max_inflight_push_requests_bytes";
+  "max_ingestion_rate" | "max_inflight_push_requests" | "max_inflight_push_requests_bytes";
 
 const INSTANCE_LIMIT_TEXTS: Readonly<Record<InstanceLimitName, string>> = {
   max_ingestion_rate: "the distributor exceeded its ingestion rate limit",

@@ -69,7 +69,7 @@ export class PushMemory {
     let account: MemoryAccount | undefined;
     const keep = (bytes: number): void => account?.release(Math.max(0, account.heldBytes - bytes));
     try {
-      for (let wantedBytes = expectedBytes; ; ) {
+      for (let wantedBytes = expectedBytes; ;) {
         let bytes = wantedBytes;
         const budget = this.#deps.decodedBudget;
         if (bytes > UNCOUNTED_BYTES) {

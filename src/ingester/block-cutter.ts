@@ -81,7 +81,7 @@ export class BlockCutter {
   async cut(tenant: Tenant, beforeMs: number, keepSinceMs = Infinity): Promise<void> {
     await this.finish(tenant);
     const { cutUntilMs } = tenant.blocks;
-    for (let isPartial = true; isPartial; ) {
+    for (let isPartial = true; isPartial;) {
       const startMs = this.#deps.clock.monotonicMs();
       const cut = await this.#cutHead(tenant, beforeMs);
       await this.#write(tenant, cut, { cutUntilMs, startMs, keepSinceMs });

@@ -58,7 +58,9 @@ export class StartCheck {
     const checked = batch && due.length > 0 ? this.#checked(name, rows, batch, due) : rows;
     const turn = Promise.resolve(before).then(() => checked);
     this.#waiting.set(name, turn);
-    const end = (): void => void (this.#waiting.get(name) === turn && this.#waiting.delete(name));
+    const end = (): void => {
+      this.#waiting.get(name) === turn && this.#waiting.delete(name);
+    };
     void turn.then(end, end);
     return turn;
   }

@@ -33,7 +33,7 @@ export function parseSimplePattern(pattern: string): Piece[][] | undefined {
 export function literalPrefix(pattern: string): string {
   if (pattern.includes("|")) return "";
   const characters: string[] = [];
-  for (let at = 0; at < pattern.length; ) {
+  for (let at = 0; at < pattern.length;) {
     const next = readCharacter(pattern, at);
     if (!next) {
       // "ab*": the b need not be there. Neither in "ab(?i)*": flags stand between nothing.
@@ -119,7 +119,7 @@ class PatternParser {
     }
     let text = "";
     let before = this.#at;
-    for (let next = readCharacter(this.#pattern, this.#at); next; ) {
+    for (let next = readCharacter(this.#pattern, this.#at); next;) {
       text += next.text;
       before = this.#at;
       this.#at = next.end;

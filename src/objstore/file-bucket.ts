@@ -114,7 +114,7 @@ export class FileBucket implements Bucket {
     const file = await this.#reading(key, signal, (path) => this.#deps.files.open(path, "read"));
     if (file === undefined) throw missing(this.name, key);
     try {
-      for (let offset = 0; ; ) {
+      for (let offset = 0; ;) {
         signal?.throwIfAborted();
         const piece = new Uint8Array(PIECE_BYTES);
         const length = await file.read(piece, offset);

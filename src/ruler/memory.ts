@@ -93,7 +93,7 @@ function templateBytes(labels: Labels): number {
   let bytes = 0;
   for (const { name, value } of labels) {
     bytes += LABEL_BYTES + (CHARACTER_BYTES / 2) * (name.length + value.length);
-    for (let at = value.indexOf("{{"); at >= 0; ) {
+    for (let at = value.indexOf("{{"); at >= 0;) {
       const end = value.indexOf("}}", at);
       if (end < 0) break;
       bytes += ACTION_CHARACTER_BYTES * (end - at);

@@ -10,7 +10,7 @@ export function* readResponseList<Item>(
 ): Work<Item[]> {
   if (!text.startsWith(HEAD)) return [...read((JSON.parse(text) as { data?: unknown }).data)];
   const items: Item[] = [];
-  for (let from = HEAD.length; ; ) {
+  for (let from = HEAD.length; ;) {
     const to = partEnd(text, from);
     const part = read(JSON.parse(`[${text.slice(from, to)}]`));
     if (part.length === 0 && from > HEAD.length) throw new SyntaxError("a list ends with a comma");

@@ -132,7 +132,7 @@ export class StoredBlock {
     const { tally, version } = use;
     this.#users++;
     try {
-      for (let hasReopened = false; ; ) {
+      for (let hasReopened = false; ;) {
         const opening = this.#opened(tally);
         const open = await opening;
         // Another request has begun to replace it.

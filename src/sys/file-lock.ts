@@ -44,7 +44,7 @@ export function isFileLocked(path: string): boolean {
 }
 
 function open(path: string, options: { readonly readOnly: boolean }): DatabaseSync {
-  // Loaded on first use: early releases of Node 24 print a warning for the module, which `-help` need not show.
+  // Loaded on first use, which `-help` never reaches.
   const { DatabaseSync } = process.getBuiltinModule("node:sqlite");
   return new DatabaseSync(path, options);
 }

@@ -210,7 +210,7 @@ class NodeHandle implements FileHandle {
 
   async write(bytes: Uint8Array | readonly Uint8Array[], offset: number): Promise<void> {
     let rest = (bytes instanceof Uint8Array ? [bytes] : bytes).filter((part) => part.length > 0);
-    for (let at = offset; rest[0] !== undefined; ) {
+    for (let at = offset; rest[0] !== undefined;) {
       const first = rest[0];
       const { bytesWritten } = await this.#file.use<{ bytesWritten: number }>((file) =>
         rest.length === 1

@@ -61,7 +61,7 @@ function* actionTokens(template: string): Generator<string> {
   const token = new RegExp(TEMPLATE_TOKEN);
   for (let at = template.indexOf("{{"); at >= 0; at = template.indexOf("{{", token.lastIndex)) {
     token.lastIndex = at + 2;
-    for (let text: string | undefined; text !== "}}"; ) {
+    for (let text: string | undefined; text !== "}}";) {
       text = token.exec(template)?.[0];
       if (text === undefined) return;
       yield text;

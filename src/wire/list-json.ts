@@ -30,7 +30,7 @@ export function* listJson(items: readonly string[]): Work<Buffer[]> {
 export function* parseListJson(json: Buffer): Work<string[] | undefined> {
   if (json[0] !== 0x5b || json.at(-1) !== LIST_END) return undefined;
   const items: string[] = [];
-  for (let from = 1; from < json.length; ) {
+  for (let from = 1; from < json.length;) {
     const comma = stepEnd(json, from);
     const to = comma < 0 ? json.length - 1 : comma;
     const part = parseItems(json.toString("utf8", from, to));

@@ -54,7 +54,7 @@ export class SeriesAppender {
     limits: Limits,
   ): Promise<RejectedSamples[]> {
     const rejected: RejectedSamples[] = [];
-    for (let next = 0; next < series.length; ) {
+    for (let next = 0; next < series.length;) {
       const first = next;
       const rows: Row[] = [];
       for (let sizeBytes = 0; next < series.length && sizeBytes < BATCH_BYTES_MAX; next++) {

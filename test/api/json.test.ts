@@ -1,13 +1,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { firstSeries, type JsonParts, success, withMember } from "../../src/api/json.ts";
 import { finish } from "../../src/base/work.ts";
 import { CountingBudget } from "../testkit/count-steps.ts";
 
 const text = (parts: JsonParts): string => Buffer.concat(parts).toString();
 
-test("cutting a list of series equals slicing the parsed list [slow]", () => {
+test("cutting a list of series equals slicing the parsed list [slow]", async () => {
   const series = fc.record({
     metric: fc.dictionary(
       fc.string(),
@@ -15,7 +15,7 @@ test("cutting a list of series equals slicing the parsed list [slow]", () => {
     ),
     values: fc.array(fc.tuple(fc.integer(), fc.string())),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(series), fc.integer({ min: 1, max: 6 }), (result, limit) => {
       const json = Buffer.from(JSON.stringify({ resultType: "matrix", result }));
       const want = result.length > limit ? result.slice(0, limit) : undefined;

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { labelNameOfPath } from "../../src/api/label-name.ts";
 import {
   limitOf,
@@ -53,8 +53,8 @@ test("times", () => {
   }
 });
 
-test("what a time prints is read back", () => {
-  fc.assert(
+test("what a time prints is read back", async () => {
+  await fc.assert(
     fc.property(fc.integer({ min: -62_135_596_800_000, max: 253_402_300_799_999 }), (timeMs) => {
       assert.equal(parseTimeMs(new Date(timeMs).toISOString()), timeMs);
       assert.equal(parseTimeMs((timeMs / 1000).toFixed(3)), timeMs);

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { type FinishedQuery, QueryHistory } from "../../src/api/query-history.ts";
 
 function finished(query: string, change: Partial<FinishedQuery> = {}): FinishedQuery {
@@ -52,9 +52,9 @@ test("long texts are shortened, and still told apart", () => {
   assert.ok((history.recent()[1]?.error?.length ?? 0) < 1000);
 });
 
-test("whatever is asked, the lists keep to their numbers and to their bytes [slow]", () => {
+test("whatever is asked, the lists keep to their numbers and to their bytes [slow]", async () => {
   const options = { recentMax: 20, shapesMax: 10, textMaxCharacters: 500, textsMaxBytes: 8000 };
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.nat(800), { maxLength: 100, size: "max" }), (lengths) => {
       const queries = lengths.map((length) => "x".repeat(length));
       const history = new QueryHistory(options);

@@ -42,7 +42,9 @@ test("a whole copy of the bucket causes no upload and no warning [slow]", async 
   const { clock, start, bucket, disk } = await twoBlocks();
   const moved = bucket.copy();
   const written: string[] = [];
-  moved.before = ({ operation, key }) => void (operation === "put" && written.push(key));
+  moved.before = ({ operation, key }) => {
+    operation === "put" && written.push(key);
+  };
   const process = await start(moved, { disk });
   assert.deepEqual(await process.read(), COMPLETE(2));
   await clock.advance(2 * MINUTE_MS);

@@ -230,7 +230,9 @@ test("-memberlist.cluster-label overrides the kept label [slow]", async () => {
 test("a tenant's deletion reaches the other members within seconds, without frequent listings [slow]", async () => {
   const { clock, bucket, members, all } = await newCluster();
   let listings = 0;
-  bucket.before = ({ key }) => void (key.includes("deleted-tenants") && listings++);
+  bucket.before = ({ key }) => {
+    key.includes("deleted-tenants") && listings++;
+  };
   await clock.advance(30_000);
   assert.equal(listings, 0);
   await members.a.deleteTenant();

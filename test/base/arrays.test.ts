@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { maxOf, minOf, pushAll } from "../../src/base/arrays.ts";
 
-test("maxOf and minOf agree with Math.max and Math.min", () => {
-  fc.assert(
+test("maxOf and minOf agree with Math.max and Math.min", async () => {
+  await fc.assert(
     fc.property(fc.array(fc.double()), (values) => {
       assert.equal(maxOf(values), Math.max(...values));
       assert.equal(minOf(values), Math.min(...values));

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import test from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { OpError } from "../../src/base/errors.ts";
 import { MemoryBudget } from "../../src/base/memory-budget.ts";
 import { settle, TestClock } from "../testkit/test-clock.ts";
@@ -15,7 +15,7 @@ test("requests that grow in any order stay within the limit and all end [slow]",
   });
   const requests = fc.array(request, { maxLength: 12 });
   await fc.assert(
-    fc.asyncProperty(fc.scheduler(), requests, fc.boolean(), async (order, all, isForBodies) => {
+    fc.property(fc.scheduler(), requests, fc.boolean(), async (order, all, isForBodies) => {
       const budget = new MemoryBudget({ limitBytes: 100 * MIB, admitsOversized: isForBodies });
       const running = all.map(async ({ tenant, steps }) => {
         const account = budget.open(tenant);

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { gunzipSync, gzipSync } from "node:zlib";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { BucketIndex } from "../../src/blocks/bucket-index.ts";
 import { buildBucketIndex } from "../../src/blocks/bucket-index-builder.ts";
 import {
@@ -82,7 +82,7 @@ test("damage anywhere is an error that names the file, or changes nothing", asyn
     bit: fc.nat({ max: 7 }),
   });
   await fc.assert(
-    fc.asyncProperty(flip, async ({ at, bit }) => {
+    fc.property(flip, async ({ at, bit }) => {
       const damaged = bytes.slice();
       damaged[at] = (damaged[at] ?? 0) ^ (1 << bit);
       const outcome = await decodeBucketIndex(damaged, "t/index").catch((error: unknown) => error);

@@ -49,7 +49,9 @@ test("what the compactor writes is seen within the refresh period, without a wai
   assert.deepEqual(await blocks(), [ulid(1)]);
   await clock.advance(4 * MINUTE_MS);
   let calls = 0;
-  bucket.before = () => void calls++;
+  bucket.before = () => {
+    calls++;
+  };
   assert.deepEqual(await blocks(), [ulid(1)]);
   assert.ok(calls > 0, "it is on its way");
   // Whoever asks for it meanwhile gets the same.

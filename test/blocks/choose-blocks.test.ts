@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { type ChoosableBlock, chooseBlocks } from "../../src/blocks/choose-blocks.ts";
 
 const HOUR_MS = 3_600_000;
@@ -96,8 +96,8 @@ function wantedAt(
   });
 }
 
-test("every moment is read at one resolution, from all blocks that have it, and once [slow]", () => {
-  fc.assert(
+test("every moment is read at one resolution, from all blocks that have it, and once [slow]", async () => {
+  await fc.assert(
     fc.property(
       fc.array(anyBlock, { maxLength: 12 }),
       fc.integer({ min: 0, max: TIME_MAX }),

@@ -60,8 +60,16 @@ class Port {
         logger,
         clock,
         metrics: {
-          uploads: { inc: () => void counts.uploads++ },
-          uploadFailures: { inc: () => void counts.failures++ },
+          uploads: {
+            inc: () => {
+              counts.uploads++;
+            },
+          },
+          uploadFailures: {
+            inc: () => {
+              counts.failures++;
+            },
+          },
           lastUploadSeconds: { set: () => undefined },
         },
         ...deps,

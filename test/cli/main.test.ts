@@ -8,7 +8,6 @@ import {
   mkdtempSync,
   rmSync,
   statSync,
-  symlinkSync,
   utimesSync,
   writeFileSync,
 } from "node:fs";
@@ -23,7 +22,7 @@ const launcher = join(root, "bin/muninn.js");
 /** Makes this Node say that it is another version: what the launcher looks at. */
 const asOldNode = [
   "--import",
-  'data:text/javascript,Object.defineProperty(process,"versions",{value:{...process.versions,node:"12.22.12"}})',
+  'data:text/javascript,Object.defineProperty(process,"versions",{value:{...process.versions,node:"24.21.0"}})',
 ];
 
 interface Ended {
@@ -48,16 +47,15 @@ async function ended(child: ChildProcess): Promise<Ended> {
 }
 
 /** A copy of the launcher beside a program of the test's own. */
-function installation(context: TestContext, program: string, withNode: boolean): string {
+function installation(context: TestContext, program: string): string {
   const folder = mkdtempSync(join(tmpdir(), "muninn-launcher-"));
   context.after(() => rmSync(folder, { recursive: true }));
-  for (const name of ["bin", "src/cli", "node_modules/.bin"]) {
+  for (const name of ["bin", "src/cli"]) {
     mkdirSync(join(folder, name), { recursive: true });
   }
   cpSync(launcher, join(folder, "bin/muninn.js"));
   writeFileSync(join(folder, "package.json"), '{"type":"module"}');
   writeFileSync(join(folder, "src/cli/main.ts"), program);
-  if (withNode) symlinkSync(process.execPath, join(folder, "node_modules/.bin/node"));
   return join(folder, "bin/muninn.js");
 }
 
@@ -104,11 +102,7 @@ test("-print.config reads the file; its warnings are not in the YAML [slow]", as
 });
 
 test("worker threads are given the folder of the main thread's compile cache [slow]", async (context) => {
-  const path = installation(
-    context,
-    "process.stdout.write(process.env.NODE_COMPILE_CACHE);",
-    false,
-  );
+  const path = installation(context, "process.stdout.write(process.env.NODE_COMPILE_CACHE);");
   const temporary = join(path, "../..");
   const given = join(temporary, "given");
   for (const [setting, folder] of [
@@ -120,53 +114,14 @@ test("worker threads are given the folder of the main thread's compile cache [sl
   }
 });
 
-test("an old Node hands over to the one that is installed: arguments and exit code pass [slow]", async (context) => {
-  const program = "process.stdout.write(process.argv.slice(2).join('|')); process.exitCode = 7;";
-  const path = installation(context, program, true);
-  const { code, out } = await ended(start(...asOldNode, path, "-a=b c", "--", "d"));
-  assert.equal(code, 7);
-  assert.equal(out, "-a=b c|--|d");
-});
-
-test("an old Node passes signals on and ends as its child ends [slow]", async (context) => {
-  const program = [
-    "process.on('SIGTERM', () => process.exit(5));",
-    "setInterval(() => undefined, 1000);",
-    "process.stdout.write('ready');",
-  ].join("\n");
-  const child = start(...asOldNode, installation(context, program, true));
-  const end = ended(child);
-  child.stdout?.once("data", () => child.kill("SIGTERM"));
-  assert.equal((await end).code, 5);
-});
-
-test("a child that a signal ends makes the launcher end by it [slow]", async (context) => {
-  const path = installation(context, "process.kill(process.pid, 'SIGTERM');", true);
-  const { code, signal } = await ended(start(...asOldNode, path));
-  assert.equal(code, null);
-  assert.equal(signal, "SIGTERM");
-});
-
-test("an old Node alone says what is missing, in one line", async (context) => {
-  const { code, err } = await ended(start(...asOldNode, installation(context, "", false)));
+test("an old Node says what is missing, in one line", async (context) => {
+  const { code, err } = await ended(start(...asOldNode, installation(context, "")));
   assert.equal(code, 1);
-  assert.match(
-    err,
-    /^muninn needs Node 24 or newer, and this is v\S+\. `npm ci` in \S+ installs one .*\n$/,
-  );
-});
-
-test("kill -9 of an old Node ends the one it has started [slow]", async (context) => {
-  const program = "setInterval(() => undefined, 1000); process.stdout.write('ready');";
-  const child = start(...asOldNode, installation(context, program, true));
-  const end = ended(child);
-  child.stdout?.once("data", () => child.kill("SIGKILL"));
-  // The streams end only when the last process that holds them has.
-  assert.equal((await end).out, "ready");
+  assert.match(err, /^muninn needs Node 26 or newer, and this is v\S+\n$/);
 });
 
 test("dist/ runs unless a source has changed since it was built [slow]", async (context) => {
-  const path = installation(context, "process.stdout.write('src');", false);
+  const path = installation(context, "process.stdout.write('src');");
   const folder = join(path, "../..");
   const source = join(folder, "src/cli/main.ts");
   const runs = async () => (await ended(start(path))).out;

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { TimeRange } from "../../src/base/time-range.ts";
 import { runTask } from "../../src/compactor/jobs/task.ts";
 import type { EncodedSeriesSet } from "../../src/storage/encoded-series.ts";
@@ -85,7 +85,7 @@ test("merging replicas with gaps, tombstones and deletions leaves each other sam
   });
   const deletions = fc.array(range, { maxLength: 2 });
   await fc.assert(
-    fc.asyncProperty(mixedSeries, replicas, deletions, async (truth, all, deleted) => {
+    fc.property(mixedSeries, replicas, deletions, async (truth, all, deleted) => {
       const blocks = new Blocks();
       const held = new Set<MixedSample>();
       for (const [i, [{ gaps, samplesMax }, tombstone]] of all.entries()) {
@@ -104,13 +104,13 @@ test("merging replicas with gaps, tombstones and deletions leaves each other sam
   );
 });
 
-test("of different samples with one timestamp, the first that is no zero or stale marker stays, whatever its type [slow]", () => {
+test("of different samples with one timestamp, the first that is no zero or stale marker stays, whatever its type [slow]", async () => {
   const isZero = ([, value]: MixedSample): boolean =>
     typeof value === "number" ? Object.is(value, 0) : value.count === 0 && Object.is(value.sum, 0);
   const rankOf = (sample: MixedSample): number =>
     typeof sample[1] === "object" && sample[1].isStale ? 0 : isZero(sample) ? 1 : 2;
   const merger = new ChunkMerger();
-  fc.assert(
+  await fc.assert(
     fc.property(mixedSeries, mixedSeries, fc.constantFrom(0, 5, 30), (left, other, shiftMs) => {
       const right = other.map(([timeMs, value]) => [timeMs + shiftMs, value] as const);
       const sources = [left, right]
@@ -165,7 +165,7 @@ test("a merge that loses a histogram fails verification", async (t) => {
 
 test("every histogram survives both downsamplings, reaches queries, and can be deleted there [slow]", async () => {
   await fc.assert(
-    fc.asyncProperty(mixedSeries, range, async (truth, deleted) => {
+    fc.property(mixedSeries, range, async (truth, deleted) => {
       const blocks = new Blocks();
       await blocks.write("raw", mixedChunks(truth, 7));
       await blocks.job(["raw"], "fine", { downsampleToMs: 50 });

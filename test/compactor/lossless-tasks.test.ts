@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { TimeRange } from "../../src/base/time-range.ts";
 import { verifyOpenBlock } from "../../src/compactor/jobs/verify-block.ts";
 import { scanBeside } from "../../src/compactor/merge/merge-source.ts";
@@ -44,7 +44,7 @@ test("property: a copy has every bit that tombstones, cuts and deletions leave o
   const sources = fc.array(source, { minLength: 1, maxLength: 4 });
   const deletions = fc.array(range(300, STEP_MS), { maxLength: 2 });
   await fc.assert(
-    fc.asyncProperty(sources, odd, deletions, async (all, oddValues, deleted) => {
+    fc.property(sources, odd, deletions, async (all, oddValues, deleted) => {
       const tasks = new CopyTasks();
       const special = new Map(oddValues);
       const truth = counter(0, 401, STEP_MS).map(([t, v], i): Sample => [t, special.get(i) ?? v]);
@@ -90,7 +90,7 @@ test("property: series that switch between floats and histograms keep each sampl
   const replicas = fc.array(replica, { minLength: 1, maxLength: 3 });
   const deletions = fc.array(range(42, 10), { maxLength: 1 });
   await fc.assert(
-    fc.asyncProperty(mixedSeries, replicas, deletions, async (truth, all, deleted) => {
+    fc.property(mixedSeries, replicas, deletions, async (truth, all, deleted) => {
       const tasks = new CopyTasks();
       for (const [i, { gaps, samplesMax }] of all.entries()) {
         await tasks.write(`raw${i}`, { a: mixedChunks(withoutGaps(truth, gaps), samplesMax) });
@@ -232,7 +232,9 @@ const FAULTS: Record<string, Change> = {
   "the last bit of a value": (_, words) => void (words[70]! ^= 1n),
   "the sign of a zero": (_, words) => void (words[10] = bits(0)),
   "a stale marker for a NaN": (_, words) => void (words[20] = STALE_NAN_BITS),
-  "a time": (times) => void times[70]!++,
+  "a time": (times) => {
+    times[70]!++;
+  },
   "a lost sample": (times) => times.length - 1,
 };
 

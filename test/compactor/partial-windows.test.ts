@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import test from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { TimeRange } from "../../src/base/time-range.ts";
 import {
   KNOWN_DELETIONS_DEFAULTS,
@@ -287,7 +287,7 @@ async function stages(
 const anyTombstoneCount = fc.constantFrom(0, 0, 1, 3);
 
 test("a cut removes the windows that may hold a deleted sample and no others, pending or rewritten [slow]", async () => {
-  const property = fc.asyncProperty(
+  const property = fc.property(
     fc.noBias(anyCase),
     anyTombstoneCount,
     async ({ samples, resolutionMs, cuts }, tombstoneCount) => {
@@ -330,7 +330,7 @@ async function counterGrowth(source: Source): Promise<number> {
 }
 
 test("without spans, windows with a deleted sample go and those that no cut touches stay [slow]", async () => {
-  const property = fc.asyncProperty(
+  const property = fc.property(
     fc.noBias(anyCase),
     anyTombstoneCount,
     fc.constantFrom<OtherWriter>("Thanos", "earlier version"),
@@ -359,7 +359,7 @@ test("without spans, windows with a deleted sample go and those that no cut touc
 });
 
 test("the compactor cuts the only copy that is left, and comes to rest", async () => {
-  const property = fc.asyncProperty(fc.noBias(anyCase), async ({ samples, resolutionMs, cuts }) => {
+  const property = fc.property(fc.noBias(anyCase), async ({ samples, resolutionMs, cuts }) => {
     const tenant = new TestTenant();
     tenant.options = { ...tenant.options, retentionChangeDelayMs: tenant.options.deletionDelayMs };
     tenant.limits = {

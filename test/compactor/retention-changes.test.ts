@@ -1,7 +1,7 @@
 /** Retention can be taken back until the data is destroyed, and selects series as a query sees them. */
 import assert from "node:assert/strict";
 import test from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { compactorOptions } from "../../src/app/compactor-options.ts";
 import { isWithin } from "../../src/compactor/plan/expiry.ts";
 import { loadConfig } from "../../src/config/load.ts";
@@ -129,7 +129,7 @@ test("the long delay follows deletion_delay where only that is set", async () =>
   );
 });
 
-test("rules count as covering earlier ones only if they expire every series that those did", () => {
+test("rules count as covering earlier ones only if they expire every series that those did", async () => {
   const expiry = fc.record({
     rules: fc.array(
       fc.record({ selector: fc.constantFrom("a", "b", "c"), hasExpired: fc.boolean() }),
@@ -141,7 +141,7 @@ test("rules count as covering earlier ones only if they expire every series that
   const all = ["", "a", "b", "c", "ab", "ac", "bc", "abc"];
   const expires = ({ rules, othersExpired }: SeriesExpiry, series: string): boolean =>
     rules.find(({ selector }) => series.includes(selector))?.hasExpired ?? othersExpired;
-  fc.assert(
+  await fc.assert(
     fc.property(expiry, expiry, (past, present) => {
       assert.equal(
         isWithin(past, present),

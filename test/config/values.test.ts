@@ -1,7 +1,7 @@
 /** Durations and sizes as operators write them. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { formatDuration } from "../../src/base/duration.ts";
 import { parseDuration } from "../../src/base/options/duration.ts";
 import type { Parsed } from "../../src/base/options/parsed.ts";
@@ -53,11 +53,11 @@ test("what is no duration", () => {
   assert.ok("problem" in parseDuration("99999999999y"));
 });
 
-test("a printed duration reads back", () => {
+test("a printed duration reads back", async () => {
   assert.equal(formatDuration(46_800_000), "13h");
   assert.equal(formatDuration(5_400_000), "1h30m");
   assert.equal(formatDuration(1_001), "1s1ms");
-  fc.assert(
+  await fc.assert(
     fc.property(fc.integer({ min: -1e14, max: 1e14 }), (ms) => {
       assert.equal(value(parseDuration(formatDuration(ms))), ms);
     }),
@@ -80,10 +80,10 @@ test("sizes", () => {
   }
 });
 
-test("a printed size reads back", () => {
+test("a printed size reads back", async () => {
   assert.equal(formatSize(104_857_600), "100MiB");
   assert.equal(formatSize(1000), "1000");
-  fc.assert(
+  await fc.assert(
     fc.property(fc.integer({ min: 0, max: 2 ** 50 }), (bytes) => {
       assert.equal(value(parseSize(formatSize(bytes))), bytes);
     }),

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { SeriesBatch } from "../../src/rpc/ingester.ts";
 import { subset } from "../../src/write/rows.ts";
 import { namedSeries, writeBody } from "../testkit/remote-write.ts";
@@ -241,7 +241,7 @@ test("without a tracker the tenant's limits change nothing", async () => {
   assert.equal(Object.keys(ingester.series("t")).length, 2);
 });
 
-test("rows of a batch, as plain code picks them", () => {
+test("rows of a batch, as plain code picks them", async () => {
   const row = fc.record({
     id: fc.uint8Array({ minLength: 16, maxLength: 16 }),
     samples: fc.array(fc.tuple(fc.bigInt({ min: -5n, max: 5n }), fc.double()), { maxLength: 3 }),
@@ -268,7 +268,7 @@ test("rows of a batch, as plain code picks them", () => {
       ...(withLabels ? { labels } : {}),
     };
   };
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(row, { maxLength: 8 }), fc.boolean(), (rows, withLabels) => {
       const kept = Uint32Array.from([...rows.keys()].filter((index) => rows[index]?.isKept));
       const want = batchOf(

@@ -61,7 +61,12 @@ test("only the samples that a pending deletion names are refused, with the time 
 
 test("current samples cost no read, and a read that hangs delays late ones once", async () => {
   let reads = 0;
-  const { appender, stored, clock } = rig(() => new Promise(() => void reads++));
+  const { appender, stored, clock } = rig(
+    () =>
+      new Promise(() => {
+        reads++;
+      }),
+  );
   await appender.append(batchOf({ wrong: [clock.nowMs() - 30_000] }), limits);
   assert.equal(reads, 0);
   await Promise.all([appender.append(batchOf({ wrong: [2000] }), limits), clock.advance(500)]);

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { OpError } from "../../src/base/errors.ts";
 import { JOINED_SERIES_MAX } from "../../src/kernel/layout/push-frame.ts";
 import { type FrameKind, PushJoiner } from "../../src/replication/push/joiner.ts";
@@ -54,13 +54,13 @@ function held() {
   return { clock, calls, joiner, push, sent: () => calls.map(({ times }) => times) };
 }
 
-test("a joined frame has the rows of its parts [slow]", () => {
+test("a joined frame has the rows of its parts [slow]", async () => {
   const anyTime = fc.oneof(
     fc.integer({ min: -200, max: 200 }),
     fc.integer({ min: -(2 ** 49), max: 2 ** 49 }),
   );
   const anyPart = fc.array(fc.tuple(fc.nat(9), anyTime, fc.double()), { minLength: 1 });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(anyPart, { minLength: 1 }), (parts) => {
       const joined = joinFrames(parts.flatMap((rows) => asJoinable(frameOf(rows)) ?? []));
       const whole = frameOf(parts.flat());
@@ -97,7 +97,7 @@ test("each joined frame gets the answer that it gets alone, and the same samples
     return { answers, stored };
   };
   await fc.assert(
-    fc.asyncProperty(anyPushes, async (pushes) => {
+    fc.property(anyPushes, async (pushes) => {
       const old = { instance: instance("a"), isAlive: true };
       assert.deepEqual(await outcome(pushes, MEMBER), await outcome(pushes, old));
     }),

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { SeededRandom } from "../../src/base/random.ts";
 import { planReplicas, type Target } from "../../src/replication/push/plan.ts";
 import { alive, anyView, grow, ids, instance, viewOf } from "../ring/fixture.ts";
@@ -9,9 +9,9 @@ const anyRows = fc.record({
   tokens: fc.array(fc.oneof(fc.nat(30), fc.nat(2 ** 32 - 1)), { minLength: 1, maxLength: 60 }),
 });
 
-test("every row goes to its write set and to nobody else, or nothing is sent", () => {
+test("every row goes to its write set and to nobody else, or nothing is sent", async () => {
   const seen = { plans: 0, faults: 0, groups: 0, oneSet: 0 };
-  fc.assert(
+  await fc.assert(
     fc.property(anyView, anyRows, (view, { tokens }) => {
       const rows = [...tokens.keys()];
       const plan = planReplicas(view, Uint32Array.from(tokens));

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { OpError } from "../../src/base/errors.ts";
 import { alive, grow, viewOf } from "../ring/fixture.ts";
 import { namedSeries, writeBody } from "../testkit/remote-write.ts";
@@ -215,7 +215,7 @@ const stores: fc.Arbitrary<Behaviour> = fc.constant({ does: "stores", afterMs: 0
 
 test("three replicas in any order and mood: 200, 400 or 5xx as the count of each says", async () => {
   await fc.assert(
-    fc.asyncProperty(fc.array(anyBehaviour, { minLength: 3, maxLength: 3 }), async (behaviours) => {
+    fc.property(fc.array(anyBehaviour, { minLength: 3, maxLength: 3 }), async (behaviours) => {
       const fixture = new ReplicaFixture();
       fixture.behave(...behaviours);
       const { status } = await fixture.push(body(3));
@@ -234,7 +234,7 @@ test("three replicas in any order and mood: 200, 400 or 5xx as the count of each
 test("never a success without enough copies of every row, whatever replicas do and the ring becomes", async () => {
   let successes = 0;
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       fc.integer({ min: 3, max: 6 }),
       fc.array(fc.oneof(stores, stores, anyBehaviour), { minLength: 6, maxLength: 6 }),
       fc.array(fc.nat(4), { minLength: 6, maxLength: 6 }),

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { SentSeries } from "../testkit/remote-write-v2.ts";
 import { counted, StartCluster, type Stored, T } from "./start-fixture.ts";
 
@@ -99,7 +99,7 @@ test("a stream stores the same data however it is cut into rows and requests [sl
   const steps = fc.array(anyStep, { minLength: 2, maxLength: 24, size: "max" });
   const cuts = fc.array(anyCut, { minLength: 48, maxLength: 48 });
   await fc.assert(
-    fc.asyncProperty(setups, steps, cuts, async (setup, allSteps, allCuts) => {
+    fc.property(setups, steps, cuts, async (setup, allSteps, allCuts) => {
       const { hasWindow, hasCreated, ingesters, frameBytesMax } = setup;
       const limits = { outOfOrderTimeWindowMs: hasWindow ? 1_800_000 : 0 };
       await using cluster = await StartCluster.of(ingesters, limits, { frameBytesMax });

@@ -173,7 +173,9 @@ export class ExemplarMetadataFixture {
       registry: node.registry,
       limits: this.#source,
       shareOf: (_tenant, globalMax) => globalMax * this.share,
-      onDataLoss: async () => void node.reportedLosses++,
+      onDataLoss: async () => {
+        node.reportedLosses++;
+      },
       deletedTenants,
     });
     await node.store.start();

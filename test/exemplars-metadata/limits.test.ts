@@ -150,7 +150,7 @@ test("a smaller share of the ring evicts no exemplar, and repair copies metadata
   old.share = added.share = 0.5;
   await old.node.store.maintain();
   const owner = { ownsSeries: () => true, ownsMetric: () => true };
-  for (let next: ExemplarPageRequest | undefined = { afterMs: 0 }; next; ) {
+  for (let next: ExemplarPageRequest | undefined = { afterMs: 0 }; next;) {
     const page = old.node.store.repairPage("t", next);
     await added.node.store.restore("t", page, owner);
     next = page.next;

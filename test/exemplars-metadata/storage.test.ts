@@ -1,7 +1,7 @@
 /** What one ingester keeps, for how long, and across restarts. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { OpError } from "../../src/base/errors.ts";
 import { SeededRandom } from "../../src/base/random.ts";
 import { DeletedTenants } from "../../src/blocks/deleted-tenants.ts";
@@ -45,33 +45,27 @@ test("the newest exemplars survive any mix of pushes, checkpoints and power cuts
     fc.constant("crash" as const),
   );
   await fc.assert(
-    fc.asyncProperty(
-      fc.array(step, { maxLength: 60, size: "max" }),
-      fc.nat(),
-      async (steps, seed) => {
-        const limits = { maxGlobalExemplarsPerUser: 5 };
-        const fixture = await ExemplarMetadataFixture.start(1, limits, { checkpointBytes: 1 });
-        const model: string[] = [];
-        for (const one of steps) {
-          await fixture.clock.advance(1);
-          if (one === "crash") {
-            await fixture.restart(fixture.node, fixture.node.files.crash(new SeededRandom(seed)));
-          } else {
-            // Timestamps fall, so eviction is not by time.
-            const pushed = one.map(
-              (series, index) => [`m${series}`, -model.length - index] as const,
-            );
-            for (const [metric, offsetMs] of pushed) model.push(shown(metric, offsetMs));
-            await fixture.push(
-              "t",
-              pushed.map(([metric, offsetMs]) => at(metric, offsetMs)),
-            );
-          }
-          assert.deepEqual((await fixture.exemplars("t")).sort(), model.slice(-5).sort());
+    fc.property(fc.array(step, { maxLength: 60, size: "max" }), fc.nat(), async (steps, seed) => {
+      const limits = { maxGlobalExemplarsPerUser: 5 };
+      const fixture = await ExemplarMetadataFixture.start(1, limits, { checkpointBytes: 1 });
+      const model: string[] = [];
+      for (const one of steps) {
+        await fixture.clock.advance(1);
+        if (one === "crash") {
+          await fixture.restart(fixture.node, fixture.node.files.crash(new SeededRandom(seed)));
+        } else {
+          // Timestamps fall, so eviction is not by time.
+          const pushed = one.map((series, index) => [`m${series}`, -model.length - index] as const);
+          for (const [metric, offsetMs] of pushed) model.push(shown(metric, offsetMs));
+          await fixture.push(
+            "t",
+            pushed.map(([metric, offsetMs]) => at(metric, offsetMs)),
+          );
         }
-        assert.ok((await fixture.logged()).length < 3000, "checkpoints keep the WAL short");
-      },
-    ),
+        assert.deepEqual((await fixture.exemplars("t")).sort(), model.slice(-5).sort());
+      }
+      assert.ok((await fixture.logged()).length < 3000, "checkpoints keep the WAL short");
+    }),
     { numRuns: 15 },
   );
 });

@@ -11,9 +11,9 @@ test("a short run of the fuzzer from a fixed seed [slow]", () => {
   assert.ok(target.messageIds.size >= 11, [...target.messageIds].join());
 });
 
-test("a short run on remote write 2.0 with histograms [slow]", () => {
+test("a short run on remote write 2.0 with histograms [slow]", async () => {
   const target = new IntakeV2Target(42);
-  const verdicts = Array.from({ length: 1_000 }, (_, index) => target.run(index));
+  const verdicts = await Array.fromAsync({ length: 1_000 }, (_, index) => target.run(index));
   assert.ok(verdicts.filter((verdict) => verdict === "accepted").length > 300);
   assert.ok(verdicts.filter((verdict) => verdict === "refused").length > 300);
   assert.ok(target.messageIds.size >= 11, [...target.messageIds].join());

@@ -7,7 +7,7 @@
  *     the kernel's frame is that of the TypeScript encoder; error messages are of bounded length
  */
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import snappyjs from "snappyjs";
 import { SeededRandom } from "../../src/base/random.ts";
 import { defaultConfig } from "../../src/config/defaults.ts";
@@ -51,14 +51,15 @@ export class IntakeV2Target implements FuzzTarget {
   readonly messageIds = new Set<string>();
   #kernel = newKernel();
   readonly #seed: number;
-  readonly #histograms: readonly Histogram[];
+  #histograms: readonly Histogram[] = [];
 
   constructor(seed: number) {
     this.#seed = seed;
-    this.#histograms = fc.sample(anyHistogram, { seed, numRuns: 200 });
   }
 
-  run(index: number): FuzzVerdict {
+  async run(index: number): Promise<FuzzVerdict> {
+    if (this.#histograms.length === 0)
+      this.#histograms = await fc.sample(anyHistogram, { seed: this.#seed, numRuns: 200 });
     if (index % RUNS_PER_BATCH === 0) this.#kernel = newKernel();
     const chance = new Chance(new SeededRandom(this.#seed * 1_000_003 + index), TELLING_BYTES);
     const series = Array.from({ length: chance.below(4) }, () => this.#series(chance));

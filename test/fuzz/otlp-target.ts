@@ -3,7 +3,7 @@
  * remote write request that protobufjs decodes, with as many samples as the translation claims.
  */
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { encodeOtlp } from "../../e2e/harness/otlp.ts";
 import { OpError } from "../../src/base/errors.ts";
 import { SeededRandom } from "../../src/base/random.ts";
@@ -27,9 +27,9 @@ export class OtlpTarget implements FuzzTarget {
     this.#seed = seed;
   }
 
-  run(index: number): FuzzVerdict {
+  async run(index: number): Promise<FuzzVerdict> {
     const chance = new Chance(new SeededRandom(this.#seed + index), TELLING_BYTES);
-    const [protobuf, json] = chance.pick(this.#bodiesOf(Math.floor(index / RUNS_PER_BATCH)));
+    const [protobuf, json] = chance.pick(await this.#bodiesOf(Math.floor(index / RUNS_PER_BATCH)));
     const isJson = chance.below(2) === 0;
     const whole = isJson ? json : protobuf;
     const body = Buffer.from(chance.below(5) === 0 ? whole : chance.mutate(whole));
@@ -62,9 +62,9 @@ export class OtlpTarget implements FuzzTarget {
     return "accepted";
   }
 
-  #bodiesOf(batch: number): readonly (readonly [Buffer, Buffer])[] {
+  async #bodiesOf(batch: number): Promise<readonly (readonly [Buffer, Buffer])[]> {
     if (batch !== this.#batch) {
-      const requests = fc.sample(anyOtlpRequest, { seed: this.#seed + batch, numRuns: 8 });
+      const requests = await fc.sample(anyOtlpRequest, { seed: this.#seed + batch, numRuns: 8 });
       this.#bodies = requests.map((one) => [encodeOtlp(one), Buffer.from(JSON.stringify(one))]);
       this.#batch = batch;
     }

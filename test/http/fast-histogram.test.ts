@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { Histogram, Registry } from "prom-client";
 import { FastHistogram } from "../../src/http/fast-histogram.ts";
 
 test("it reads as prom-client's own histogram does", async () => {
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       fc.array(fc.tuple(fc.constantFrom("a", "b"), fc.double({ noNaN: true, min: -10, max: 10 }))),
       async (observations) => {
         const name = "cortex_test_seconds";

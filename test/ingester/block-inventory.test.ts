@@ -33,7 +33,12 @@ async function lossesAtStart(
   const deletedTenants = new DeletedTenants({ bucket: new MemoryBucket(), clock, logger: SILENT });
   if (deletedAtMs !== undefined) await deletedTenants.record("t", deletedAtMs);
   let losses = 0;
-  const deps = { deletedTenants, onDataLoss: async () => void losses++ };
+  const deps = {
+    deletedTenants,
+    onDataLoss: async () => {
+      losses++;
+    },
+  };
   await IngesterFixture.start({ files, clock, deps });
   return losses;
 }

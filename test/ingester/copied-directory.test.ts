@@ -29,7 +29,11 @@ class Directory {
       clock: new TestClock(NOW_MS),
       seed: ++seed,
       wal: { endMark, ...options.wal },
-      deps: { onDataLoss: async () => void this.losses++ },
+      deps: {
+        onDataLoss: async () => {
+          this.losses++;
+        },
+      },
     });
     const samples = Array.from({ length: 600 }, (_, i): [number, number] => [
       NOW_MS - 600_000 + i * 1000,

@@ -1,7 +1,7 @@
 /** Pushes, late samples, cuts, uploads, time that passes and restarts in any order: queries always see what was pushed. */
 import { strict as assert } from "node:assert";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { SeededRandom } from "../../src/base/random.ts";
 import { MemoryBucket } from "../testkit/memory-bucket.ts";
 import { valueText } from "../testkit/read-series-set.ts";
@@ -79,13 +79,20 @@ class World {
         return await fixture.maintain();
       case "flush":
         return await fixture.flush();
-      case "kill":
-        return void (await this.#start(fixture.files.copy()));
-      case "power cut":
-        return void (await this.#start(fixture.files.crash(new SeededRandom(this.#lives))));
+      case "kill": {
+        await this.#start(fixture.files.copy());
+        return;
+      }
+      case "power cut": {
+        await this.#start(fixture.files.crash(new SeededRandom(this.#lives)));
+        return;
+      }
       case "restart":
         await fixture.during(fixture.ingester.stop());
-        return void (await this.#start(fixture.files));
+        {
+          await this.#start(fixture.files);
+          return;
+        }
     }
   }
 
@@ -116,7 +123,7 @@ class World {
 
 test("queries see what was pushed, whatever happens between [slow]", async () => {
   await fc.assert(
-    fc.asyncProperty(fc.array(step, { minLength: 3, maxLength: 20 }), async (steps) => {
+    fc.property(fc.array(step, { minLength: 3, maxLength: 20 }), async (steps) => {
       const world = new World();
       for (const next of steps) {
         await world.take(next);

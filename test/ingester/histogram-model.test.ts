@@ -1,7 +1,7 @@
 /** Histogram series through pushes in any order, retries, checkpoints, head compactions and power cuts, against a list of samples. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { SeededRandom } from "../../src/base/random.ts";
 import { histogramRuns, type MixedSample } from "../testkit/histograms.ts";
 import { TestClock } from "../testkit/test-clock.ts";
@@ -38,7 +38,7 @@ const anyStep = fc.oneof(
 );
 
 test("every acknowledged sample is read back, and no other [slow]", async () => {
-  const property = fc.asyncProperty(
+  const property = fc.property(
     fc.array(anySeries, { minLength: 1, maxLength: 3 }),
     fc.array(anyStep, { minLength: 4, maxLength: 14 }),
     async (series, steps) => {

@@ -1,7 +1,7 @@
 /** `chunk_idle_period`: open chunks of series that rest leave memory, and nothing else changes. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { SeededRandom } from "../../src/base/random.ts";
 import { valueText } from "../testkit/read-series-set.ts";
 import type { BatchSeries } from "../testkit/series-batch.ts";
@@ -109,7 +109,7 @@ const step = fc.record({
 test("whatever rests and comes back, late samples included, is there, also after a crash [slow]", async () => {
   let closedInAll = 0;
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       fc.array(step, { minLength: 5, maxLength: 30 }),
       fc.boolean(),
       async (steps, checkpoints) => {

@@ -48,7 +48,9 @@ async function open(files: MemoryFileSystem, bucket: MemoryBucket) {
   let [losses, dropped] = [0, ""];
   const deps = {
     deletedTenants,
-    onDataLoss: async () => void losses++,
+    onDataLoss: async () => {
+      losses++;
+    },
     publishDropped: async (one: Dropped) => {
       dropped = droppedText(one);
     },

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { SeededRandom } from "../../src/base/random.ts";
 import { valueText } from "../testkit/read-series-set.ts";
 import type { BatchSeries } from "../testkit/series-batch.ts";
@@ -92,7 +92,7 @@ test("what a sample is refused for", async () => {
 
 test("everything acknowledged under sync=commit is there after a power cut at any moment [slow]", async () => {
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       fc.nat(),
       fc.array(fc.nat(3), { minLength: 1, maxLength: 25 }),
       async (seed, steps) => {

@@ -32,7 +32,11 @@ async function diskState(files: MemoryFileSystem) {
 
 async function lossesAtStart(files: MemoryFileSystem): Promise<number> {
   let losses = 0;
-  const deps = { onDataLoss: async () => void losses++ };
+  const deps = {
+    onDataLoss: async () => {
+      losses++;
+    },
+  };
   await IngesterFixture.start({ files, clock: new TestClock(NOW_MS), deps, seed: 2 });
   return losses;
 }

@@ -27,7 +27,7 @@ async function start(options: FixtureOptions = {}) {
   /** Sends new series, with retries, until the refusal is final. Returns all refusals. */
   const fill = async (tenant: string, value = ""): Promise<RejectedSamples[]> => {
     const refusals: RejectedSamples[] = [];
-    for (let from = 0; refusals.at(-1)?.memory?.isFinal !== true; ) {
+    for (let from = 0; refusals.at(-1)?.memory?.isFinal !== true;) {
       assert.ok(from < 100_000, "it is never refused");
       const [refusal] = await push(tenant, from, BATCH, value);
       if (refusal === undefined) from += BATCH;

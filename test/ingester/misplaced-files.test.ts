@@ -96,7 +96,11 @@ async function withCorruptTail() {
   const seen = { losses: 0 };
   let timeMs = NOW_MS;
   const run = async (onCorruption: "fail" | "quarantine" = "fail") => {
-    const deps = { onDataLoss: async () => void seen.losses++ };
+    const deps = {
+      onDataLoss: async () => {
+        seen.losses++;
+      },
+    };
     const fixture = await IngesterFixture.start({ files, clock, deps, wal: { onCorruption } });
     for (const value of [1, 2])
       await fixture.push("t", [{ labels: { __name__: "m" }, samples: [[++timeMs, value]] }]);
@@ -177,7 +181,11 @@ test("a lost blocks directory is a loss while a checkpoint's older segments rema
   assert.ok(!(await files.list("/data/wal")).includes("00000001"));
   assert.ok((await kept.list("/data/wal")).includes("00000001"));
   let losses = 0;
-  const deps = { onDataLoss: async () => void losses++ };
+  const deps = {
+    onDataLoss: async () => {
+      losses++;
+    },
+  };
   await IngesterFixture.start({ files: kept, clock, deps });
   assert.equal(losses, 1);
 });
@@ -186,7 +194,11 @@ test("a WAL without its oldest segment and its start mark is corrupt, and with q
   const [files, clock] = [new MemoryFileSystem(), new TestClock(NOW_MS)];
   let losses = 0;
   const run = async (tenant: string, onCorruption: "fail" | "quarantine" = "fail") => {
-    const deps = { onDataLoss: async () => void losses++ };
+    const deps = {
+      onDataLoss: async () => {
+        losses++;
+      },
+    };
     const fixture = await IngesterFixture.start({ files, clock, deps, wal: { onCorruption } });
     await fixture.push(tenant, [{ labels: { __name__: "m" }, samples: [[NOW_MS, 1]] }]);
     await fixture.during(fixture.ingester.stop());

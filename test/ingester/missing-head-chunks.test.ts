@@ -68,7 +68,11 @@ for (const [damage, apply] of Object.entries(DAMAGES)) {
     }
     let losses = 0;
     for (const onCorruption of ["quarantine", "fail"] as const) {
-      const deps = { onDataLoss: async () => void losses++ };
+      const deps = {
+        onDataLoss: async () => {
+          losses++;
+        },
+      };
       const clock = new TestClock(NOW_MS);
       const again = new IngesterFixture({ files, clock, deps, wal: { onCorruption } });
       await again.during(again.ingester.start());

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { MissingSamples } from "../../src/replication/repair/missing-samples.ts";
 import { writeRepairedBlock } from "../../src/replication/repair/write-repaired-block.ts";
 import { openLocalBlock } from "../../src/tsdb/block/local-block.ts";
@@ -21,7 +21,7 @@ test("repair stores exactly the floats and histograms that two peers have and th
   const missing = new MissingSamples();
   const span = { minTimeMs: 15, maxTimeMs: 350 };
   await fc.assert(
-    fc.asyncProperty(mixedSeries, fc.tuple(replica, replica, replica), async (truth, replicas) => {
+    fc.property(mixedSeries, fc.tuple(replica, replica, replica), async (truth, replicas) => {
       const [own, ...pages] = replicas.map(({ gaps, samplesMax }) =>
         seriesSet([
           { labels: { a: "b" }, chunks: mixedChunks(withoutGaps(truth, gaps), samplesMax) },

@@ -133,7 +133,15 @@ test("a removed WAL is a loss unless the last stop flushed it", async () => {
     let losses = 0;
     const files = new MemoryFileSystem();
     const wal = { endMark: { file: "/data/tsdb/~wal-end", bootId: "1" } };
-    const options = { files, wal, deps: { onDataLoss: async () => void losses++ } };
+    const options = {
+      files,
+      wal,
+      deps: {
+        onDataLoss: async () => {
+          losses++;
+        },
+      },
+    };
     const first = await IngesterFixture.start(options);
     await first.push("t", [{ labels: { __name__: "m" }, samples: [[first.clock.nowMs(), 1]] }]);
     await first.during(first.ingester.stop({ flush }));

@@ -130,7 +130,9 @@ test("a rebuilt head keeps the sender time, also one that changes during the reb
     head.append(seriesBatch(at("rule", 100 * RANGE), true), limits);
     const before = head.scan.reader;
     let sentMs = 2 * RANGE;
-    await truncate(RANGE, () => void (movesOn && push(at("sent", ++sentMs))));
+    await truncate(RANGE, () => {
+      movesOn && push(at("sent", ++sentMs));
+    });
     assert.notEqual(head.scan.reader, before);
     assert.equal(push(at("other", sentMs - RANGE - 1)).acceptedSamples, 0);
     assert.equal(push(at("other", sentMs - RANGE)).acceptedSamples, 1);

@@ -1,7 +1,7 @@
 /** Quarantine takes records out of the middle of the WAL, so later records meet a head that their writer never had. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { MemoryBucket } from "../testkit/memory-bucket.ts";
 import { TestClock } from "../testkit/test-clock.ts";
 import { IngesterFixture } from "./ingester-fixture.ts";
@@ -17,7 +17,7 @@ const step = fc.oneof(
 
 test("after a quarantine the ingester starts, keeps series apart and has all that it stores later [slow]", async () => {
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       fc.array(step, { minLength: 2, maxLength: 6 }),
       fc.array(step, { minLength: 1, maxLength: 4 }),
       fc.tuple(fc.nat(), fc.nat()),

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { crc32c, firstDamaged, RangeChecksums } from "../../src/kernel/host/crc32c.ts";
 
 /** Bit by bit, from the definition. */
@@ -21,8 +21,8 @@ test("the check value and the vectors of RFC 3720", () => {
   assert.equal(crc32c(new Uint8Array(0)), 0);
 });
 
-test("equals the plain twin, any alignment, and can be continued", () => {
-  fc.assert(
+test("equals the plain twin, any alignment, and can be continued", async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 300 }), fc.nat(300), (bytes, cut) => {
       const whole = crc32c(bytes);
       assert.equal(whole, twin(bytes));
@@ -31,13 +31,13 @@ test("equals the plain twin, any alignment, and can be continued", () => {
   );
 });
 
-test("equals the plain twin where inputs are long enough to be folded", () => {
+test("equals the plain twin where inputs are long enough to be folded", async () => {
   const noise = Uint8Array.from({ length: 30_000 }, (_, index) => (index * 2654435761) >>> 13);
   const length = fc.oneof(
     fc.integer({ min: 4_000, max: 4_400 }),
     fc.integer({ max: 20_000, min: 0 }),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.nat(9_999),
       length,
@@ -59,13 +59,13 @@ test("buffers larger than the scratch area", () => {
   assert.equal(crc32c(bytes.subarray(0, 65537)), twin(bytes.subarray(0, 65537)));
 });
 
-test("ranges of several buffers, in any order and between other checksums", () => {
+test("ranges of several buffers, in any order and between other checksums", async () => {
   const buffers = [1, 2].map((seed) =>
     Uint8Array.from({ length: 20_000 }, (_, index) => ((index + seed) * 2654435761) >>> 13),
   );
   const ranges = buffers.map((bytes) => new RangeChecksums(bytes));
   const step = fc.tuple(fc.nat(2), fc.nat(20_000), fc.oneof(fc.nat(100), fc.nat(10_000)));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step), (steps) => {
       for (const [which, begin, length] of steps) {
         const bytes = buffers[which % 2]?.subarray(begin, begin + length) as Uint8Array;
@@ -75,7 +75,7 @@ test("ranges of several buffers, in any order and between other checksums", () =
   );
 });
 
-test("records are checked together, and the first damaged one is named [slow]", () => {
+test("records are checked together, and the first damaged one is named [slow]", async () => {
   const noise = Uint8Array.from({ length: 500_000 }, (_, index) => (index * 2654435761) >>> 13);
   const record = fc.record({
     gap: fc.oneof(fc.nat(30), fc.nat(2000)),
@@ -88,7 +88,7 @@ test("records are checked together, and the first damaged one is named [slow]", 
   });
   const flips = fc.uniqueArray(fc.nat(), { maxLength: 3 });
   const records = fc.array(record, { minLength: 1, maxLength: 25, size: "max" });
-  fc.assert(
+  await fc.assert(
     fc.property(records, flips, fc.nat(7), (given, places, bit) => {
       // A view that does not begin with its buffer.
       const bytes = noise.slice().subarray(3);

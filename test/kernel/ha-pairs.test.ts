@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { HA_PAIR_REFUSED } from "../../src/kernel/host/ha-pairs.ts";
 import type { IntakeKernel, IntakeLimits, IntakeRows } from "../../src/kernel/host/intake.ts";
 import { decodeCanonicalLabels } from "../../src/wire/remote-write.ts";
@@ -63,10 +63,10 @@ const labelled = fc
     return fc.shuffledSubarray(pairs, { minLength: pairs.length });
   });
 
-test("a series with both labels loses the replica label and names its pair; any other stays as it is", () => {
+test("a series with both labels loses the replica label and names its pair; any other stays as it is", async () => {
   const kernel = newKernel();
   const plain = newKernel();
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(labelled, { maxLength: 8 }), (all) => {
       const twins = all.map((labels) => {
         const given = new Map(labels.filter(([, value]) => value !== ""));

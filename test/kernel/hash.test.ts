@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { instantiateKernel } from "../../src/kernel/host/module.ts";
 import { murmur3Bytes, murmur3Twin } from "../testkit/murmur3.ts";
 
@@ -40,8 +40,8 @@ test("golden vectors", () => {
   check("The quick brown fox jumps over the lazy dog.", 0n, "cd99481f9ee902c9695da1a38987b6e7");
 });
 
-test("equals the twin for any length, seed and alignment", () => {
-  fc.assert(
+test("equals the twin for any length, seed and alignment", async () => {
+  await fc.assert(
     fc.property(
       fc.uint8Array({ maxLength: 200 }),
       fc.bigInt({ min: 0n, max: 2n ** 64n - 1n }),

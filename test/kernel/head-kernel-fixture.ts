@@ -4,7 +4,7 @@
  */
 
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { stringsOf } from "../../src/base/text-column.ts";
 import { crc32c } from "../../src/kernel/host/crc32c.ts";
 import type { CutSeries } from "../../src/kernel/host/cut-columns.ts";
@@ -236,7 +236,7 @@ export class LoggedHead {
   /** The whole state as entries records of about `sliceBytes`. */
   *exportState(sliceBytes: number): Generator<LogRecord> {
     for (const exported of ["exportPairs", "exportSeries"] as const) {
-      for (let from: number | undefined = 0; from !== undefined; ) {
+      for (let from: number | undefined = 0; from !== undefined;) {
         const slice: { entries: Uint8Array; next: number | undefined } = this.kernel[exported](
           from,
           sliceBytes,

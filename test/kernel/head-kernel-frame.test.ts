@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { type AppendReport, HeadKernel } from "../../src/kernel/host/head-kernel.ts";
 import { decodePushFrame, encodePushFrame } from "../../src/wire/push-frame.ts";
 import { frameBatch, frameRows, resealed } from "../testkit/push-frame.ts";
@@ -34,8 +34,8 @@ function copied(report: AppendReport | undefined): object | undefined {
   };
 }
 
-test("a head fed with frames is the head fed with batches [slow]", () => {
-  fc.assert(
+test("a head fed with frames is the head fed with batches [slow]", async () => {
+  await fc.assert(
     fc.property(works, windows, fc.constantFrom(0, 0, 5), (all, outOfOrderWindowMs, seriesMax) => {
       const byBatch = new LoggedHead();
       const byFrame = new LoggedHead();
@@ -56,8 +56,8 @@ test("a head fed with frames is the head fed with batches [slow]", () => {
   );
 });
 
-test("any times, values and ids, labels on some series [slow]", () => {
-  fc.assert(
+test("any times, values and ids, labels on some series [slow]", async () => {
+  await fc.assert(
     fc.property(fc.array(frameRows, { minLength: 1, maxLength: 4 }), (all) => {
       const [byBatch, byFrame] = [newHead(), newHead()];
       for (const rows of all) {
@@ -77,8 +77,8 @@ const damage = fc.oneof(
   fc.record({ at: fc.constantFrom(0, 0.05, 1), byte: fc.constantFrom(0, 1, 0x7f, 0x80, 0xff) }),
 );
 
-test("a damaged frame is refused as the twin refuses it, and changes nothing [slow]", () => {
-  fc.assert(
+test("a damaged frame is refused as the twin refuses it, and changes nothing [slow]", async () => {
+  await fc.assert(
     fc.property(frameRows, fc.array(damage, { minLength: 1, maxLength: 3 }), (rows, damages) => {
       const good = encodePushFrame(frameBatch(rows));
       const bad = good.slice();

@@ -1,5 +1,5 @@
 /** Random work for a head, with times that depend on what the head holds by then. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import {
   batchOf,
   CHUNK_RANGE_MS,

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { finish } from "../../src/base/work.ts";
 import {
   assertSameSamples,
@@ -22,8 +22,8 @@ function samplesBefore(head: LoggedHead, beforeMs: number): number {
 }
 
 describe("truncating a head kernel", () => {
-  it("forgets whole chunks, series and pairs, and ids may come back", () => {
-    fc.assert(
+  it("forgets whole chunks, series and pairs, and ids may come back", async () => {
+    await fc.assert(
       fc.property(
         works,
         truncations,
@@ -60,8 +60,8 @@ describe("truncating a head kernel", () => {
     );
   });
 
-  it("is replayed from the removals in the log, with pairs that came back under new ids", () => {
-    fc.assert(
+  it("is replayed from the removals in the log, with pairs that came back under new ids", async () => {
+    await fc.assert(
       fc.property(works, truncations, windows, (all, cuts, window) => {
         const head = new LoggedHead();
         const twin = new HeadTwin();
@@ -93,8 +93,8 @@ describe("truncating a head kernel", () => {
     );
   });
 
-  it("keeps what comes between the cut and the trim, also for times that are cut", () => {
-    fc.assert(
+  it("keeps what comes between the cut and the trim, also for times that are cut", async () => {
+    await fc.assert(
       fc.property(works, works, windows, fc.boolean(), (before, between, window, isRepeated) => {
         const head = new LoggedHead();
         const twin = new HeadTwin();

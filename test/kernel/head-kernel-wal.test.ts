@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { finish } from "../../src/base/work.ts";
 import { encodeXor } from "../testkit/xor.ts";
 import {
@@ -44,8 +44,8 @@ function indexByLabels({ kernel }: LoggedHead) {
 }
 
 describe("the head kernel's log", () => {
-  it("makes the same head again, chunk by chunk", () => {
-    fc.assert(
+  it("makes the same head again, chunk by chunk", async () => {
+    await fc.assert(
       fc.property(works, windows, (all, window) => {
         const { head } = worked(all, window);
         const copy = new LoggedHead(99n).mustReplay(head.log);
@@ -59,8 +59,8 @@ describe("the head kernel's log", () => {
     );
   });
 
-  it("goes on after a replay as if nothing had happened", () => {
-    fc.assert(
+  it("goes on after a replay as if nothing had happened", async () => {
+    await fc.assert(
       fc.property(works, works, windows, (before, after, window) => {
         const { head, twin } = worked(before, window);
         const copy = new LoggedHead().mustReplay(head.log);
@@ -196,8 +196,8 @@ function hexOf(...parts: string[]): string {
 }
 
 describe("the head kernel's exported state", () => {
-  it("makes the same head, whatever the size of the slices", () => {
-    fc.assert(
+  it("makes the same head, whatever the size of the slices", async () => {
+    await fc.assert(
       fc.property(works, windows, fc.constantFrom(1, 50, 1 << 20), (all, window, sliceBytes) => {
         const { head, twin } = worked(all, window);
         const state = [...head.exportState(sliceBytes)];
@@ -212,8 +212,8 @@ describe("the head kernel's exported state", () => {
     );
   });
 
-  it("may be applied over a head that is there already", () => {
-    fc.assert(
+  it("may be applied over a head that is there already", async () => {
+    await fc.assert(
       fc.property(works, windows, (all, window) => {
         const { head } = worked(all, window);
         const copy = new LoggedHead(3n, head.frames).mustReplay(head.log);
@@ -229,9 +229,9 @@ describe("the head kernel's exported state", () => {
    * A checkpoint while work goes on: one slice of state after each piece of work. What lies before the checkpoint
    * is deleted, so the log begins in the middle of the lives of series and pairs.
    */
-  it("stands in for the log before it, also when it is written between pushes [slow]", () => {
+  it("stands in for the log before it, also when it is written between pushes [slow]", async () => {
     const cuts = fc.array(fc.nat({ max: 4 }), { maxLength: 4 });
-    fc.assert(
+    await fc.assert(
       fc.property(
         works,
         works,
@@ -374,8 +374,8 @@ describe("damaged records", () => {
     kernel.finishTruncate(true, 1, 4);
   }
 
-  it("never trap, and the head works afterwards [slow]", () => {
-    fc.assert(
+  it("never trap, and the head works afterwards [slow]", async () => {
+    await fc.assert(
       fc.property(
         works,
         fc.array(mutation, { minLength: 1, maxLength: 4 }),
@@ -399,12 +399,12 @@ describe("damaged records", () => {
     );
   });
 
-  it("may be any bytes [slow]", () => {
+  it("may be any bytes [slow]", async () => {
     const bytes = fc.uint8Array({ maxLength: 80 });
     const entries = fc
       .array(fc.tuple(fc.constantFrom(1, 2, 3, 4), bytes))
       .map((parts) => Uint8Array.from(parts.flatMap(([tag, rest]) => [tag, ...rest])));
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(fc.oneof(bytes, entries), { maxLength: 5 }), bytes, (all, rows) => {
         const head = new LoggedHead();
         head.append(batchOf([{ series: 0, samples: [{ time: START, bits: 1n }] }], true));

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { finish } from "../../src/base/work.ts";
 import { type AppendReport, HeadKernel } from "../../src/kernel/host/head-kernel.ts";
 import {
@@ -46,8 +46,8 @@ function newestIn(chunks: readonly Chunk[], minMs: number, maxMs: number): Sampl
 }
 
 describe("the head kernel against its twin", () => {
-  it("decides on every sample alike and holds the same chunks", () => {
-    fc.assert(
+  it("decides on every sample alike and holds the same chunks", async () => {
+    await fc.assert(
       fc.property(
         works,
         windows,
@@ -74,8 +74,8 @@ describe("the head kernel against its twin", () => {
     );
   });
 
-  it("cuts what it gives to the time range", () => {
-    fc.assert(
+  it("cuts what it gives to the time range", async () => {
+    await fc.assert(
       fc.property(works, fc.double({ noNaN: true, min: 0, max: 1 }), (all, part) => {
         const head = new LoggedHead();
         const twin = new HeadTwin();
@@ -95,9 +95,9 @@ describe("the head kernel against its twin", () => {
     );
   });
 
-  it("gives the newest sample of each series where no other is wanted", () => {
+  it("gives the newest sample of each series where no other is wanted", async () => {
     let shortened = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(
         works,
         fc.double({ noNaN: true, min: 0, max: 1 }),
@@ -140,7 +140,7 @@ describe("the head kernel against its twin", () => {
     assert.deepEqual(newestIn(slept, 0, CHUNK_RANGE_MS), one(0, 2000, 3).samples[0]);
   });
 
-  it("keeps samples of any times and values bit for bit", () => {
+  it("keeps samples of any times and values bit for bit", async () => {
     const times = fc.oneof(
       fc.bigInt({ min: -(2n ** 63n) + 1n, max: 2n ** 63n - 1n }),
       fc.bigInt({ min: -20_000_000n, max: 20_000_000n }),
@@ -153,7 +153,7 @@ describe("the head kernel against its twin", () => {
         maxLength: 300,
       },
     );
-    fc.assert(
+    await fc.assert(
       fc.property(samples, (unsorted) => {
         const sorted = unsorted.toSorted((a, b) => (a.time < b.time ? -1 : 1));
         const head = new LoggedHead();

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { ChunkKernel } from "../../src/kernel/host/chunk-kernel.ts";
 import type { AreaExports } from "../../src/kernel/host/head-memory.ts";
 import { HeadInstance, instantiateKernel } from "../../src/kernel/host/module.ts";
@@ -38,9 +38,9 @@ test("addresses are unsigned up to the end of a memory", () => {
   assert.throws(() => kernel.alloc(2 ** 15), WebAssembly.RuntimeError);
 });
 
-test("a head above 2 GiB appends, reads, replays and trims [slow]", (context) => {
+test("a head above 2 GiB appends, reads, replays and trims [slow]", async (context) => {
   startHigh(context);
-  fc.assert(
+  await fc.assert(
     fc.property(works, windows, (all, window) => {
       const [head, twin] = [new LoggedHead(), new HeadTwin()];
       assert.ok(head.kernel.usedBytes > 2 ** 31);

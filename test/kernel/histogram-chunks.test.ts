@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import {
   decodeHistogramChunk,
   encodeHistogramChunks,
@@ -27,8 +27,8 @@ const decode = (chunks: ReturnType<typeof encode>) =>
 const meanings = (samples: readonly MixedSample[]) =>
   samples.map(([timeMs, one]) => [timeMs, meaningOf(one as Histogram)]);
 
-test("chunks give back every histogram of a series [slow]", () => {
-  fc.assert(
+test("chunks give back every histogram of a series [slow]", async () => {
+  await fc.assert(
     fc.property(histogramRuns(40), fc.integer({ min: 1, max: 50 }), (run, samplesMax) => {
       assert.deepEqual(meanings(decode(encode(run, samplesMax))), meanings(timed(run)));
     }),

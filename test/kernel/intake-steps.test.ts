@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import protobuf from "protobufjs/light.js";
 import { finish } from "../../src/base/work.ts";
 import type { IntakeAnswer } from "../../src/kernel/host/intake.ts";
@@ -42,10 +42,10 @@ function comparable(answer: IntakeAnswer): object {
   return answer.kind === "rows" ? copied(answer) : answer;
 }
 
-test("decoding in steps equals decoding at once, also of damaged bodies", () => {
+test("decoding in steps equals decoding at once, also of damaged bodies", async () => {
   const [whole, stepped] = [newKernel(0), newKernel(0)];
   const damage = fc.option(fc.tuple(fc.nat(), fc.nat(255)));
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.constantFrom(...BODIES),
       fc.integer({ min: 1, max: 200 }),

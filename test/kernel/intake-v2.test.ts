@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { IntakeLimits, IntakeRows } from "../../src/kernel/host/intake.ts";
 import type { Histogram } from "../../src/model/histogram.ts";
 import { decodeHistogram, encodeHistogram } from "../../src/wire/histogram.ts";
@@ -62,8 +62,8 @@ function plain(rows: IntakeRows) {
   };
 }
 
-test("either version gives what protobufjs encoded, for new and for known series, whatever the symbols' numbers [slow]", () => {
-  fc.assert(
+test("either version gives what protobufjs encoded, for new and for known series, whatever the symbols' numbers [slow]", async () => {
+  await fc.assert(
     fc.property(fc.array(sent, { maxLength: 6 }), fc.constantFrom(0, 120, 300), (all, unused) => {
       const idOf = (one: SentSeries) => hex(murmur3Bytes(Buffer.from(canonicalLabels(one.labels))));
       const library = (value: Histogram) => decodeHistogram(encodeHistogram(value)).histogram;
@@ -216,10 +216,10 @@ test("exemplars beyond a request's budget are counted, and its samples are kept"
   ]);
 });
 
-test("a histogram over the bucket limit gets the highest resolution that fits", () => {
+test("a histogram over the bucket limit gets the highest resolution that fits", async () => {
   const kernel = newKernel();
   const exponential = anyHistogram.filter(({ schema }) => schema >= -4);
-  fc.assert(
+  await fc.assert(
     fc.property(exponential, fc.integer({ min: 1, max: 4 }), (one, bucketsMax) => {
       const limits = { ...V1, histograms: { mode: "accept", bucketsMax, reduces: true } } as const;
       const rows = rowsOf(

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { IntakeAnswer, IntakeLimits } from "../../src/kernel/host/intake.ts";
 import { murmur3Bytes, murmur3Twin } from "../testkit/murmur3.ts";
 import {
@@ -52,9 +52,9 @@ const seriesOf = fc
   .tuple(labelPairs, samplePairs)
   .map(([labels, samples]) => wireSeries(labels, samples));
 
-test("valid series become rows: id, token, samples bit for bit, known or not", () => {
+test("valid series become rows: id, token, samples bit for bit, known or not", async () => {
   const kernel = newKernel();
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(seriesOf, { maxLength: 6 }), (all) => {
       const body = writeBody(...all);
       for (const _round of [1, 2]) {
@@ -83,9 +83,9 @@ test("valid series become rows: id, token, samples bit for bit, known or not", (
   );
 });
 
-test("decoding again gives the wanted rows with canonical labels", () => {
+test("decoding again gives the wanted rows with canonical labels", async () => {
   const kernel = newKernel();
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(seriesOf, { minLength: 1, maxLength: 6 }), fc.nat(63), (all, mask) => {
       const body = writeBody(...all);
       const first = copied(rowsOf(kernel.decode("t", body, LIMITS)));
@@ -204,7 +204,7 @@ test("label rules", () => {
   check([["z!", "1"], metric, ["a!", "1"]], ["label-invalid"]);
 });
 
-test("UTF-8 of values, as TextDecoder judges it [slow]", () => {
+test("UTF-8 of values, as TextDecoder judges it [slow]", async () => {
   const strict = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
   const judge = (value: Uint8Array): void => {
     let valid = true;
@@ -228,7 +228,7 @@ test("UTF-8 of values, as TextDecoder judges it [slow]", () => {
     judge(bytes.subarray(0, -1));
     judge(Buffer.concat([bytes, Buffer.from("a")]));
   }
-  fc.assert(fc.property(fc.uint8Array({ maxLength: 12 }), judge), { numRuns: 300 });
+  await fc.assert(fc.property(fc.uint8Array({ maxLength: 12 }), judge), { numRuns: 300 });
 });
 
 test("what is wrong is said with its series and label", () => {
@@ -300,7 +300,7 @@ test("timestamps at the edges", () => {
   check(BigInt(NOW), [], { minTimeMs: NOW });
 });
 
-test("equal timestamps in one series: the first stays, and all are counted", () => {
+test("equal timestamps in one series: the first stays, and all are counted", async () => {
   const check = (samples: SamplePairs): void => {
     const rows = rowsOf(newKernel().decode("t", writeBody(namedSeries("m", {}, samples)), LIMITS));
     const want = new Map<number | bigint, number>();
@@ -328,7 +328,7 @@ test("equal timestamps in one series: the first stays, and all are counted", () 
     [3, 5],
   ]);
   const time = fc.integer({ min: 1, max: 40 });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.tuple(time, fc.integer()), { minLength: 1, maxLength: 60 }), check),
   );
 });

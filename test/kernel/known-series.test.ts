@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { type LabelPairs, namedSeries, wireSeries, writeBody } from "../testkit/remote-write.ts";
 import { copied, LIMITS, NOW, newKernel, rowsOf } from "./intake-fixture.ts";
 
@@ -57,14 +57,14 @@ test("the table grows, forgets, sweeps what is idle, and stays within its limit"
   assert.equal(unknown(first), 3_000);
 });
 
-test("churn: the table answers as a plain set does", () => {
+test("churn: the table answers as a plain set does", async () => {
   const kernel = newKernel();
   const touched = new Map<number, boolean>();
   const operation = fc.oneof(
     { weight: 4, arbitrary: fc.tuple(fc.constant("send" as const), fc.nat(3_000), fc.nat(400)) },
     { weight: 1, arbitrary: fc.tuple(fc.constant("sweep" as const), fc.nat(), fc.nat()) },
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(operation, { maxLength: 10 }), (operations) => {
       for (const [kind, from, count] of operations) {
         if (kind === "sweep") {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { OverlapRule } from "../../src/kernel/host/overlap.ts";
 
 /** docs/internals/formats/ha-replica.md, "Overlap after a failover". */
@@ -17,12 +17,12 @@ function isCovered(times: readonly number[], timeMs: number): boolean {
   return after - before <= Math.min(150_000, 1.5 * interval);
 }
 
-test("the overlap rule is the documented one", () => {
+test("the overlap rule is the documented one", async () => {
   const rule = new OverlapRule();
   const seen = { covered: 0, uncovered: 0 };
   const steps = fc.array(fc.constantFrom(1, 1, 1, 1.4, 2, 3, 20), { maxLength: 40, size: "max" });
   const places = fc.array(fc.integer({ min: -100, max: 1100 }), { minLength: 1 });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.constantFrom(1000, 15_000, 60_000, 300_000), steps, places, (unit, all, at) => {
       let lastMs = 0;
       const times = all.map((step) => (lastMs += step * unit));

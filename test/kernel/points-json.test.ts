@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { PointsJson } from "../../src/kernel/host/points-json.ts";
 import { formatSample } from "../../src/promql/engine/result-json.ts";
 
@@ -25,9 +25,9 @@ const ordinary = fc
   .tuple(fc.integer(), fc.integer({ min: -12, max: 12 }))
   .map(([digits, exponent]) => digits * 10 ** exponent);
 
-test("numbers are written as JavaScript writes them, with exponents as Go has them [slow]", () => {
+test("numbers are written as JavaScript writes them, with exponents as Go has them [slow]", async () => {
   const value = fc.oneof(anyBits, ordinary, fc.double(), fc.maxSafeInteger());
-  fc.assert(
+  await fc.assert(
     fc.property(value, (number) => assert.equal(textOf(number), formatSample(number))),
     { numRuns: 20_000 },
   );

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { compressSync } from "snappy";
 import snappyjs from "snappyjs";
 import { instantiateKernel } from "../../src/kernel/host/module.ts";
@@ -54,8 +54,8 @@ const bytes = fc.oneof(
     .map((runs) => Buffer.concat(runs.flatMap(([run, times]) => Array(times).fill(run)))),
 );
 
-test("reads what the native library and snappyjs write [slow]", () => {
-  fc.assert(
+test("reads what the native library and snappyjs write [slow]", async () => {
+  await fc.assert(
     fc.property(bytes, (raw) => {
       assert.deepEqual(decode(compressSync(Buffer.from(raw))), Uint8Array.from(raw));
       assert.deepEqual(decode(new Uint8Array(snappyjs.compress(raw))), Uint8Array.from(raw));
@@ -64,8 +64,8 @@ test("reads what the native library and snappyjs write [slow]", () => {
   );
 });
 
-test("every cut of a block is refused, and so is anything after its end", () => {
-  fc.assert(
+test("every cut of a block is refused, and so is anything after its end", async () => {
+  await fc.assert(
     fc.property(bytes, fc.uint8Array({ minLength: 1, maxLength: 3 }), (raw, garbage) => {
       const block = compressSync(Buffer.from(raw));
       for (const length of [0, 1, block.length >> 1, block.length - 1]) {
@@ -77,8 +77,8 @@ test("every cut of a block is refused, and so is anything after its end", () => 
   );
 });
 
-test("a mutated block is refused or decodes as snappyjs decodes it", () => {
-  fc.assert(
+test("a mutated block is refused or decodes as snappyjs decodes it", async () => {
+  await fc.assert(
     fc.property(
       bytes,
       fc.array(fc.tuple(fc.nat(), fc.nat(255)), { maxLength: 4 }),

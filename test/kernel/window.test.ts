@@ -1,7 +1,7 @@
 /** The kernel's window functions against plain twins that look at each window by itself. */
 import assert from "node:assert/strict";
 import test from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import {
   QueryKernel,
   type WindowFunction,
@@ -240,9 +240,9 @@ const SPECIAL = fc.array(fc.constantFrom(0, 1, 5, -3, Infinity, -Infinity, NaN),
 const ILL_CONDITIONED: readonly WindowFunction[] = ["deriv", "predict_linear"];
 
 for (const fn of Object.keys(TWINS) as WindowFunction[]) {
-  test(`${fn} equals its twin`, () => {
+  test(`${fn} equals its twin`, async () => {
     const values = ILL_CONDITIONED.includes(fn) ? INTEGERS : fc.oneof(FINITE, INTEGERS);
-    fc.assert(
+    await fc.assert(
       fc.property(gaps, values, anyWindows, (spaces, list, any) => {
         const near = { ...any, evalStartMs: any.firstEndMs, evalStepMs: any.endStepMs };
         const windows = ILL_CONDITIONED.includes(fn) ? near : any;
@@ -264,7 +264,7 @@ const ORDER_FREE: readonly WindowFunction[] = [
   ...(["changes", "resets", "idelta", "quantile_over_time"] as const),
 ];
 
-test("rate, increase and delta of regular scrapes do not depend on the steps before", () => {
+test("rate, increase and delta of regular scrapes do not depend on the steps before", async () => {
   const kernel = new QueryKernel();
   const rarely = fc.array(fc.nat(199), { maxLength: 4 });
   const lengthMs = fc.constantFrom(0, 5000, 15_000, 30_000, 60_000, 70_000, 300_000);
@@ -275,7 +275,7 @@ test("rate, increase and delta of regular scrapes do not depend on the steps bef
     startMs: fc.nat(15_000),
     first: fc.nat(500),
   };
-  fc.assert(
+  await fc.assert(
     fc.property(fc.record(shape), lengthMs, lengthMs, (series, endStepMs, rangeMs) => {
       const rounds = Array.from({ length: 200 }, (_, i) => i).filter(
         (i) => !series.gaps.includes(i),
@@ -306,9 +306,9 @@ test("rate, increase and delta of regular scrapes do not depend on the steps bef
   );
 });
 
-test("infinities and NaN [slow]", () => {
+test("infinities and NaN [slow]", async () => {
   for (const fn of ORDER_FREE) {
-    fc.assert(
+    await fc.assert(
       fc.property(gaps, SPECIAL, anyWindows, (spaces, list, windows) => {
         compare(fn, samplesOf(spaces, list), windows, 1);
       }),
@@ -317,7 +317,7 @@ test("infinities and NaN [slow]", () => {
   }
 });
 
-test("of equal extremes the first counts, whether samples leave windows together or not [slow]", () => {
+test("of equal extremes the first counts, whether samples leave windows together or not [slow]", async () => {
   const values = fc.array(fc.constantFrom(0, -0, 1, -1, NaN), { minLength: 1, maxLength: 40 });
   // Many samples a step, most of the time.
   const short = fc.array(fc.integer({ min: 1, max: 10 }), { minLength: 20, maxLength: 120 });
@@ -328,7 +328,7 @@ test("of equal extremes the first counts, whether samples leave windows together
     multiple: fc.integer({ min: 1, max: 8 }),
     beyondMs: fc.constantFrom(0, 0, 1),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(short, values, grid, fc.boolean(), (spaces, list, shape, isMax) => {
       const { firstEndMs, endStepMs, steps, multiple, beyondMs } = shape;
       const samples = samplesOf(spaces, list);
@@ -370,10 +370,10 @@ function togetherAndAlone(fn: WindowFunction, values: readonly number[], paramet
   return { together: run(0, values.length), alone: values.flatMap((_, end) => run(end, 1)) };
 }
 
-test("a quantile has the same bits whether it is selected or read from sorted values", () => {
+test("a quantile has the same bits whether it is selected or read from sorted values", async () => {
   const value = fc.oneof(fc.constantFrom(0, -0, NaN, Infinity, -Infinity, 1, -1), fc.double());
   const values = fc.array(value, { minLength: 50, maxLength: 90 });
-  fc.assert(
+  await fc.assert(
     fc.property(values, fc.constantFrom(0, 0.3, 0.5, 0.95, 1), (list, q) => {
       const { together, alone } = togetherAndAlone("quantile_over_time", list, q);
       assert.deepEqual(alone, together);
@@ -382,12 +382,12 @@ test("a quantile has the same bits whether it is selected or read from sorted va
   );
 });
 
-test("sums of whole numbers round as a compensated sum does, however large they get", () => {
+test("sums of whole numbers round as a compensated sum does, however large they get", async () => {
   const numbers = fc.array(fc.double({ min: -1, max: 2, noNaN: true }), {
     minLength: 50,
     maxLength: 70,
   });
-  fc.assert(
+  await fc.assert(
     fc.property(numbers, fc.integer({ min: 44, max: 54 }), fc.nat(99), (list, bits, fractionAt) => {
       const values = list.map((x, i) =>
         i === fractionAt ? 0.1 : Math.round(Math.sin(i + x) ** 2 * 2 ** bits),

@@ -1,7 +1,7 @@
 /** The kernel's chunk decoder against its plain twin, on good and on damaged chunks. */
 import assert from "node:assert/strict";
 import test from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { OpError } from "../../src/base/errors.ts";
 import { QueryKernel } from "../../src/kernel/host/query-kernel.ts";
 import type { EncodedSeriesSet } from "../../src/storage/encoded-series.ts";
@@ -61,9 +61,9 @@ const columns = fc
     );
   });
 
-test("decodes what the twin encodes, bit for bit", () => {
+test("decodes what the twin encodes, bit for bit", async () => {
   const kernel = new QueryKernel();
-  fc.assert(
+  await fc.assert(
     fc.property(columns, fc.boolean(), (sample, raw) => {
       const chunk: ChunkFixture = { columns: sample, encoding: raw ? "raw" : "xor" };
       const { times, bits } = decode(kernel, setOf([chunk]));
@@ -99,8 +99,8 @@ test("regular scrapes decode for every width and place of the changing bits", ()
   }
 });
 
-test("the twins agree with each other", () => {
-  fc.assert(
+test("the twins agree with each other", async () => {
+  await fc.assert(
     fc.property(columns, (sample) => {
       const decoded = decodeXor(encodeXor(sample));
       assert.deepEqual(decoded.timestampsMs, sample.timestampsMs);
@@ -110,10 +110,10 @@ test("the twins agree with each other", () => {
   );
 });
 
-test("overlapping chunks are merged; at equal times the first value that is not 0 wins", () => {
+test("overlapping chunks are merged; at equal times the first value that is not 0 wins", async () => {
   const kernel = new QueryKernel();
   const chunks = fc.array(fc.tuple(columnsNear(), fc.boolean()), { minLength: 1, maxLength: 5 });
-  fc.assert(
+  await fc.assert(
     fc.property(chunks, (parts) => {
       const sorted = parts
         .filter(([{ timestampsMs }]) => timestampsMs.length > 0)
@@ -228,9 +228,9 @@ test("times that do not grow, foreign encodings and broken lengths are errors", 
   );
 });
 
-test("damaged chunks never trap and never give wrong order", () => {
+test("damaged chunks never trap and never give wrong order", async () => {
   const kernel = new QueryKernel();
-  fc.assert(
+  await fc.assert(
     fc.property(
       columns,
       fc.array(fc.tuple(fc.nat(), fc.nat(255)), { minLength: 1, maxLength: 4 }),
@@ -242,7 +242,7 @@ test("damaged chunks never trap and never give wrong order", () => {
     ),
     { numRuns: 500 },
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 400 }), (bytes) => decodeOrCorrupt(kernel, bytes)),
     { numRuns: 500 },
   );
@@ -267,9 +267,9 @@ function decodeOrCorrupt(kernel: QueryKernel, bytes: Uint8Array): void {
   assert.deepEqual(result.bits, [...bitsOf(twin.values)]);
 }
 
-test("samples outside of the times that a chunk is said to have do not count", () => {
+test("samples outside of the times that a chunk is said to have do not count", async () => {
   const kernel = new QueryKernel();
-  fc.assert(
+  await fc.assert(
     fc.property(columns, columns, fc.nat(100), fc.nat(100), (first, second, from, to) => {
       const whole = setOf([{ columns: first }, { columns: second }]);
       const times = [...first.timestampsMs, ...second.timestampsMs].map(Number);

@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import test from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { Xxhash } from "../../src/kernel/host/xxhash.ts";
 import { xxhash64 } from "../../src/promql/engine/xxhash64.ts";
 
-test("property: the same as the plain one, whatever the pieces", () => {
+test("property: the same as the plain one, whatever the pieces", async () => {
   const hash = new Xxhash();
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.array(fc.uint8Array({ maxLength: 100 }), { maxLength: 100 }),
       fc.integer({ min: 1, max: 0xffffffff }),

@@ -154,8 +154,10 @@ class Run {
         return await this.#operator.deleteSeries(step.selector, step.hoursAgo ?? [9999, 0]);
       case "abandon deletions":
         return await this.#operator.abandonDeletions();
-      case "delete tenant":
-        return void (await this.#deleteTenant(step.on));
+      case "delete tenant": {
+        await this.#deleteTenant(step.on);
+        return;
+      }
       case "delete and restore tenant":
         return await this.#deleteAndRestoreTenant(step.meanwhile);
       case "unmark":

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { RE2JS } from "re2js";
 import { OpError } from "../../src/base/errors.ts";
 import { compileMatcher, PatternCache } from "../../src/model/compiled-matcher.ts";
@@ -54,11 +54,11 @@ function valuesNear(source: string): fc.Arbitrary<string> {
 }
 
 describe("compileMatcher", () => {
-  it("matches as RE2 and as JavaScript do [slow]", () => {
+  it("matches as RE2 and as JavaScript do [slow]", async () => {
     const cases = pattern.chain((source) =>
       fc.tuple(fc.constant(source), fc.array(valuesNear(source), { minLength: 1, maxLength: 6 })),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(cases, ([source, values]) => {
         const re2 = RE2JS.compile(`^(?:${source})$`, RE2JS.DOTALL);
         // JavaScript backtracks: it is asked only where that cannot take long.
@@ -77,11 +77,11 @@ describe("compileMatcher", () => {
     );
   });
 
-  it("tells an index only what is true", () => {
+  it("tells an index only what is true", async () => {
     const cases = pattern.chain((source) =>
       fc.tuple(fc.constant(source), fc.array(valuesNear(source), { minLength: 1, maxLength: 6 })),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(
         cases,
         fc.constantFrom<MatchType>("=~", "!~", "=", "!="),
@@ -189,7 +189,7 @@ describe("compileMatcher", () => {
     assert.equal(compile("=~", "a".repeat(70_000)).matches("a".repeat(70_000)), true);
   });
 
-  it("answers any pattern with a matcher or with bad-data", () => {
+  it("answers any pattern with a matcher or with bad-data", async () => {
     const parts = fc.constantFrom(
       ...Array.from("ab.*+?|()[]{}^$\\,01-"),
       "(?",
@@ -198,7 +198,7 @@ describe("compileMatcher", () => {
       "\\Q",
       "{2}",
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(parts, { maxLength: 12 }), (pieces) => {
         const source = pieces.join("");
         let expected: RE2JS | undefined;

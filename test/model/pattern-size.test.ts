@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import test from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { RE2JS } from "re2js";
 import { patternSize } from "../../src/model/pattern-size.ts";
 
@@ -34,8 +34,8 @@ const { pattern } = fc.letrec<{ pattern: string }>((tie) => ({
   ),
 }));
 
-test("is not far below what the engine makes of it [slow]", () => {
-  fc.assert(
+test("is not far below what the engine makes of it [slow]", async () => {
+  await fc.assert(
     fc.property(pattern, (text) => {
       let regex: RE2JS;
       try {

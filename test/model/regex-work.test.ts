@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import test from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { RE2JS } from "re2js";
 import { OpError } from "../../src/base/errors.ts";
 import { compileMatcher, PatternCache } from "../../src/model/compiled-matcher.ts";
@@ -83,7 +83,7 @@ test("a large pattern is not tried on a long value [slow]", () => {
   assert.throws(() => matches("a".repeat(2000)), /takes too long/);
 });
 
-test("counting changes no result [slow]", () => {
+test("counting changes no result [slow]", async () => {
   const piece = fc.constantFrom(
     "a",
     "b+",
@@ -98,7 +98,7 @@ test("counting changes no result [slow]", () => {
   );
   const pattern = fc.array(piece, { maxLength: 5 }).map((pieces) => pieces.join(""));
   const value = fc.string({ unit: fc.constantFrom("a", "b", " ", "\n"), maxLength: 4 });
-  fc.assert(
+  await fc.assert(
     fc.property(pattern, fc.array(value, { minLength: 20 }), (inner, values) => {
       for (const text of [inner, `^${inner}$`]) {
         assert.deepEqual(values.map(request(text, new PatternCache())), values.map(request(text)));

@@ -129,7 +129,12 @@ test("range reads share an open file briefly, and never after a change that this
     const file = await openFile(path, mode);
     const close = file.close.bind(file);
     openCount++;
-    return Object.assign(file, { close: () => close().then(() => void openCount--) });
+    return Object.assign(file, {
+      close: () =>
+        close().then(() => {
+          openCount--;
+        }),
+    });
   });
   const block = `t/${"0".repeat(26)}`;
   const [key, meta] = [`${block}/chunks/000001`, `${block}/meta.json`];

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { AnnotationPositions } from "../../src/promql/engine/annotation-positions.ts";
 import { inputsOf } from "../../src/promql/syntax/ast.ts";
 import { parseExpr } from "../../src/promql/syntax/parser.ts";
@@ -26,8 +26,8 @@ function placesOf(query: string): {
   };
 }
 
-test("what is said about a part is said about it in another text, too [slow]", () => {
-  fc.assert(
+test("what is said about a part is said about it in another text, too [slow]", async () => {
+  await fc.assert(
     fc.property(GENERATED.vector, (node) => {
       const text = print(node);
       const pretty = printPretty(parseExpr(text, ALL));

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { QueryBudget } from "../../src/promql/engine/budget.ts";
 import { byLabels, labelOrder } from "../../src/promql/engine/label-order.ts";
 import { LabelTable } from "../../src/promql/engine/label-table.ts";
@@ -26,9 +26,9 @@ function seriesOf(one: number, i: number): Series {
   return { labels, dropName: false, values: Float64Array.of(one), present: Uint8Array.of(1) };
 }
 
-test("candidates of shards", () => {
+test("candidates of shards", async () => {
   const seen = { decided: 0, tied: 0 };
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.array(placed, { minLength: 1, maxLength: 30 }),
       fc.integer({ min: 1, max: 6 }),

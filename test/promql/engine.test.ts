@@ -1,7 +1,7 @@
 /** Properties of the engine that scripts cannot show: limits, missing labels, repeatability, odd chunks. */
 import assert from "node:assert/strict";
 import test from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { OpError } from "../../src/base/errors.ts";
 import { QueryKernel } from "../../src/kernel/host/query-kernel.ts";
 import { evaluate, type QueryResult } from "../../src/promql/engine/engine.ts";
@@ -170,7 +170,7 @@ test("a range query gives at each step what an instant query gives there [slow]"
   }
 });
 
-test("the order of series in a set does not change the answer [slow]", () => {
+test("the order of series in a set does not change the answer [slow]", async () => {
   const queries = [
     "topk(2, m_total * 0)",
     "sort(m_total * 0)",
@@ -178,7 +178,7 @@ test("the order of series in a set does not change the answer [slow]", () => {
     "m_total",
     "limitk(3, m_total)",
   ];
-  fc.assert(
+  await fc.assert(
     fc.property(fc.shuffledSubarray(counters(6), { minLength: 6, maxLength: 6 }), (series) => {
       for (const query of queries) {
         for (const options of [OPTIONS, INSTANT]) {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import {
   addToGroup,
   FOLDS,
@@ -71,8 +71,8 @@ function assertNear(found: Row, expected: Row, scale: number): void {
   }
 }
 
-test("groups of parts of the series come to those of all [slow]", () => {
-  fc.assert(
+test("groups of parts of the series come to those of all [slow]", async () => {
+  await fc.assert(
     fc.property(fc.constantFrom(...OPS), fc.array(rowsOf(value), { maxLength: 4 }), (op, parts) => {
       const expected = finished(op, gathered(op, parts.flat()));
       const found = finished(
@@ -88,9 +88,9 @@ test("groups of parts of the series come to those of all [slow]", () => {
   );
 });
 
-test("an average is right where the sum is too large for a number", () => {
+test("an average is right where the sum is too large for a number", async () => {
   const large = fc.double({ min: 1e307, max: 1.7e308, noNaN: true });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(rowsOf(large), { maxLength: 4 }), (parts) => {
       const expected = finished("avg", gathered("avg", parts.flat()));
       const found = finished(
@@ -110,8 +110,8 @@ const partOf = (op: GroupOp): QueryPart => {
   return { expr, op, grid: { startMs: 0, stepMs: 1, count: STEPS } };
 };
 
-test("groups travel as they are, and bytes that are none are refused [slow]", () => {
-  fc.assert(
+test("groups travel as they are, and bytes that are none are refused [slow]", async () => {
+  await fc.assert(
     fc.property(
       fc.array(fc.tuple(fc.constantFrom(...OPS), fc.array(rowsOf(value), { maxLength: 3 }))),
       fc.nat(),

@@ -8,7 +8,7 @@ import { mixedChunks } from "../testkit/encoded-series.ts";
 import { histogramData } from "./generator/histogram-data.ts";
 import { run } from "./histogram-fixture.ts";
 
-const SERIES = histogramData(2, 0).map(({ labels, samples }) => ({
+const SERIES = (await histogramData(2, 0)).map(({ labels, samples }) => ({
   labels,
   chunks: mixedChunks(samples),
 }));

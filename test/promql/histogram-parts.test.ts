@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { Histogram } from "../../src/model/histogram.ts";
 import { toldNotes } from "../../src/promql/engine/annotations.ts";
 import type { QueryAnswer, QuerySuccess } from "../../src/promql/engine/worker.ts";
@@ -20,7 +20,7 @@ import { planOf, pointsOf, type Question, run, textOf } from "./histogram-fixtur
 import { assertNearPoints } from "./near-points.ts";
 
 const END_MS = SCRAPES * SCRAPE_MS;
-const SERIES = histogramData(1, 0).map(({ labels, samples }) => ({
+const SERIES = (await histogramData(1, 0)).map(({ labels, samples }) => ({
   labels,
   chunks: mixedChunks(samples),
 }));
@@ -59,10 +59,10 @@ function shardsOf(question: Question, count: number): QuerySuccess[] {
 
 const over = (query: string): Question => ({ query, startMs: 7000, endMs: END_MS, stepMs: 41_000 });
 
-test("sharded queries equal unsharded ones [slow]", () => {
-  const queries = fc
-    .sample(shardedHistogramQuery, { seed: 1, numRuns: 400 })
-    .filter((query) => queryParts(planOf(over(query))).length > 0);
+test("sharded queries equal unsharded ones [slow]", async () => {
+  const queries = (await fc.sample(shardedHistogramQuery, { seed: 1, numRuns: 400 })).filter(
+    (query) => queryParts(planOf(over(query))).length > 0,
+  );
   const merged = queries.filter((query, i) =>
     isMerged(over(query), shardsOf(over(query), 2 + (i % 4))),
   );

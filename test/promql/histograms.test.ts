@@ -1,7 +1,7 @@
 /** What scripts cannot say about native histograms: overlapping chunks, limits, and the exact JSON. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { ChunkMerger } from "../../src/tsdb/block/merge-chunks.ts";
 import { type AnySample, mixedChunks } from "../testkit/encoded-series.ts";
 import { histogram } from "../testkit/histograms.ts";
@@ -27,15 +27,15 @@ function seriesOf(...chunks: ChunkFixture[][]): SeriesFixture[] {
   ];
 }
 
-test("samples spread over overlapping chunks give what one run of chunks gives [slow]", () => {
-  const all = histogramData(2, 0);
+test("samples spread over overlapping chunks give what one run of chunks gives [slow]", async () => {
+  const all = await histogramData(2, 0);
   // Bit r: replica r has the sample.
   const holders = fc.array(fc.integer({ min: 1, max: 7 }), {
     minLength: SCRAPES,
     maxLength: SCRAPES,
   });
   const queries = ["h", "rate(h[2m])", "irate(h[1m])", "resets(h[5m])", "count_over_time(h[3m])"];
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.constantFrom(...all),
       holders,

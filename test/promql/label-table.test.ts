@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import test from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { compareText } from "../../src/base/text-order.ts";
 import { compareLabels, type Labels, labelValue } from "../../src/model/labels.ts";
 import { IdIndex } from "../../src/promql/engine/hash-index.ts";
@@ -47,8 +47,8 @@ function fetched(all: readonly Labels[]) {
   );
 }
 
-test("label sets have the same id if and only if they are equal, wherever they come from [slow]", () => {
-  fc.assert(
+test("label sets have the same id if and only if they are equal, wherever they come from [slow]", async () => {
+  await fc.assert(
     fc.property(labelSets, hashMask, (all, mask) => {
       const table = new LabelTable({ hashMask: mask });
       const [first, second] = [all, all.toReversed()].map(
@@ -64,8 +64,8 @@ test("label sets have the same id if and only if they are equal, wherever they c
   );
 });
 
-test("operations give what they give on plain labels [slow]", () => {
-  fc.assert(
+test("operations give what they give on plain labels [slow]", async () => {
+  await fc.assert(
     fc.property(
       labelSets,
       hashMask,
@@ -106,8 +106,8 @@ test("operations give what they give on plain labels [slow]", () => {
   );
 });
 
-test("the order is that of compareLabels, and equal sets keep theirs [slow]", () => {
-  fc.assert(
+test("the order is that of compareLabels, and equal sets keep theirs [slow]", async () => {
+  await fc.assert(
     fc.property(labelSets, hashMask, (all, mask) => {
       const table = new LabelTable({ hashMask: mask });
       const order = labelOrder(
@@ -120,8 +120,8 @@ test("the order is that of compareLabels, and equal sets keep theirs [slow]", ()
   );
 });
 
-test("ids are numbered in the order of their first arrival", () => {
-  fc.assert(
+test("ids are numbered in the order of their first arrival", async () => {
+  await fc.assert(
     fc.property(fc.array(fc.oneof(fc.nat(50), fc.nat()), { size: "large" }), (ids) => {
       const index = new IdIndex();
       const known: number[] = [];

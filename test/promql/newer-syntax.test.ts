@@ -1,7 +1,7 @@
 /** The syntax that PromQL has gained since Prometheus 3.5. */
 import assert from "node:assert/strict";
 import test from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { astJson } from "../../src/promql/syntax/ast-json.ts";
 import { parseExpr } from "../../src/promql/syntax/parser.ts";
 import { printLine, printPretty } from "../../src/promql/syntax/printer.ts";
@@ -46,8 +46,8 @@ test("formatting", () => {
   }
 });
 
-test("a formatted query has the same tree", () => {
-  fc.assert(
+test("a formatted query has the same tree", async () => {
+  await fc.assert(
     fc.property(NEWER.vector, (query) => {
       assert.deepEqual(astJson(parse(printPretty(parse(query)))), astJson(parse(query)));
     }),

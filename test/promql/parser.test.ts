@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import test from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { OpError } from "../../src/base/errors.ts";
 import type { Expr } from "../../src/promql/syntax/ast.ts";
 import {
@@ -159,7 +159,7 @@ test("deep nesting is refused, not fatal", () => {
   assert.equal(parseExpr(chain(900)).kind, "binary");
 });
 
-test("a foreign character is reported where it stands", () => {
+test("a foreign character is reported where it stands", async () => {
   const tokens = [
     "sum",
     "(",
@@ -179,7 +179,7 @@ test("a foreign character is reported where it stands", () => {
     "+",
     "1",
   ];
-  fc.assert(
+  await fc.assert(
     fc.property(fc.integer({ min: 0, max: tokens.length }), (at) => {
       const before = tokens.slice(0, at).join(" ");
       const input = `${before} ~ ${tokens.slice(at).join(" ")}`;
@@ -192,7 +192,7 @@ test("a foreign character is reported where it stands", () => {
   );
 });
 
-test("any text is a tree or an OpError", () => {
+test("any text is a tree or an OpError", async () => {
   const words = fc.constantFrom(
     ..."sum by ( ) [ ] { } , : 5m 1 a b offset @ start() == + - ^ and on \" ' ` # bool rate without =~".split(
       " ",
@@ -202,7 +202,7 @@ test("any text is a tree or an OpError", () => {
     fc.string(),
     fc.array(words, { maxLength: 12 }).map((list) => list.join(" ")),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(text, (input) => {
       try {
         parseExpr(input, ALL);

@@ -1,7 +1,7 @@
 /** What the planner does to a query changes neither its answer, bit for bit, nor what is said about it, nor where. */
 import assert from "node:assert/strict";
 import test from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { OpError } from "../../src/base/errors.ts";
 import { QueryKernel } from "../../src/kernel/host/query-kernel.ts";
 import { evaluate } from "../../src/promql/engine/engine.ts";
@@ -183,8 +183,8 @@ const { vector } = fc.letrec<{ vector: string; scalar: string; selector: string;
   }),
 );
 
-test("a query with and without the passes of the planner [slow]", () => {
-  fc.assert(
+test("a query with and without the passes of the planner [slow]", async () => {
+  await fc.assert(
     fc.property(vector, fc.constantFrom(RANGE, INSTANT, DELAYED), (query, options) => {
       assert.deepEqual(
         outcome(query, options, ALL_PASSES),
@@ -196,8 +196,8 @@ test("a query with and without the passes of the planner [slow]", () => {
   );
 });
 
-test("freeing label sets before each series changes no answer [slow]", () => {
-  fc.assert(
+test("freeing label sets before each series changes no answer [slow]", async () => {
+  await fc.assert(
     fc.property(vector, fc.constantFrom(RANGE, INSTANT, DELAYED), (query, options) => {
       assert.deepEqual(
         outcome(query, options, ALL_PASSES, true),

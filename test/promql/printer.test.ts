@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { OpError } from "../../src/base/errors.ts";
 import { AGGREGATE_OPS, type Expr } from "../../src/promql/syntax/ast.ts";
 import { type ParseOptions, parseExpr } from "../../src/promql/syntax/parser.ts";
@@ -84,8 +84,8 @@ request_duration_seconds_bucket_with_quite_a_long_name{cluster="one",job="api-ga
   );
 });
 
-test("printing and parsing again gives the same expression [slow]", () => {
-  fc.assert(
+test("printing and parsing again gives the same expression [slow]", async () => {
+  await fc.assert(
     fc.property(vector, (text) => {
       const expr = parseExpr(text, ALL);
       const line = printLine(expr);

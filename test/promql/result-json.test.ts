@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import test from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { Labels } from "../../src/model/labels.ts";
 import { LabelTable, NO_LABELS } from "../../src/promql/engine/label-table.ts";
 import { formatSample, formatTimestamp, resultJson } from "../../src/promql/engine/result-json.ts";
@@ -77,11 +77,11 @@ test("each kind of result", () => {
   );
 });
 
-test("a grid of any values reads back", () => {
+test("a grid of any values reads back", async () => {
   const value = fc.oneof(fc.double(), fc.integer(), fc.integer({ min: -1000, max: 1000 }));
   const row = fc.array(fc.tuple(value, fc.boolean()), { minLength: 3, maxLength: 3 });
   const timestamp = fc.integer({ min: -(2 ** 45), max: 2 ** 45 });
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.array(row, { maxLength: 4 }),
       timestamp,
@@ -111,13 +111,13 @@ test("a grid of any values reads back", () => {
   );
 });
 
-test("a vector of any labels and values reads back [slow]", () => {
+test("a vector of any labels and values reads back [slow]", async () => {
   const labelSet = fc.uniqueArray(
     fc.record({ name: fc.string({ unit: "binary" }), value: fc.string({ maxLength: 40 }) }),
     { selector: ({ name }) => name, maxLength: 4 },
   );
   const sample = fc.record({ labels: labelSet, value: fc.oneof(fc.double(), fc.integer()) });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(sample, { maxLength: 60, size: "max" }), (samples) => {
       const result = samples.map(({ labels, value }) => ({
         metric: Object.fromEntries(labels.map((label) => [label.name, label.value])),

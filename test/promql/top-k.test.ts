@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import test from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { NO_LABELS } from "../../src/promql/engine/label-table.ts";
 import type { Series } from "../../src/promql/engine/series.ts";
 import { SeriesList } from "../../src/promql/engine/series-list.ts";
@@ -11,7 +11,7 @@ function seriesOf(value: number): Series {
   return { labels: NO_LABELS, dropName: false, values, present };
 }
 
-test("without ties the best are the same in any order of the series", () => {
+test("without ties the best are the same in any order of the series", async () => {
   const values = fc.array(
     fc.oneof(fc.double(), fc.integer({ min: -4, max: 4 }), fc.constantFrom(0, -0, NaN)),
     { minLength: 5, maxLength: 40 },
@@ -26,7 +26,7 @@ test("without ties the best are the same in any order of the series", () => {
     ),
   );
   const seen = { inOrder: 0, clear: 0, tied: 0 };
-  fc.assert(
+  await fc.assert(
     fc.property(
       shuffled,
       fc.integer({ min: 1, max: 20 }),

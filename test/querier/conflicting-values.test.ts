@@ -1,7 +1,7 @@
 /** A replica that lacked an acknowledged value stores another one for its timestamp, which the quorum rejects. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { mergeSelected } from "../../src/storage/merge-answers.ts";
 import { isAboutStoredData } from "../../src/storage/warnings.ts";
 import { byMajority } from "../../src/tsdb/block/majority.ts";
@@ -121,7 +121,7 @@ async function merged(copies: { samples: readonly MixedSample[]; samplesMax: num
 
 test("property: gaps, chunk bounds and bucket layouts are no conflict [slow]", async () => {
   await fc.assert(
-    fc.asyncProperty(mixedSeries, fc.tuple(replica, replica, replica), async (all, replicas) => {
+    fc.property(mixedSeries, fc.tuple(replica, replica, replica), async (all, replicas) => {
       const copies = replicas.map((one) => ({ ...one, samples: withoutGaps(all, one.gaps) }));
       assert.deepEqual((await merged(copies)).conflicts, []);
     }),
@@ -140,7 +140,7 @@ test("property: two of three copies win, among floats and histograms with equal 
     maxLength: 30,
   });
   await fc.assert(
-    fc.asyncProperty(rows, fc.tuple(replica, replica, replica), async (all, replicas) => {
+    fc.property(rows, fc.tuple(replica, replica, replica), async (all, replicas) => {
       const samplesOf = (copy: number) =>
         all.map(({ right, wrong, on }, at): MixedSample => [10 * at, on === copy ? wrong : right]);
       const { set, conflicts } = await merged(

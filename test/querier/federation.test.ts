@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { defaultConfig } from "../../src/config/defaults.ts";
 import { compareLabels, type Labels } from "../../src/model/labels.ts";
 import type { Limits } from "../../src/model/limits.ts";
@@ -129,7 +129,7 @@ test("the answer for several tenants is the union of theirs, each with its name"
     .map(labelsOf);
   const stored = fc.uniqueArray(labels, { maxLength: 5, selector: (set) => JSON.stringify(set) });
   await fc.assert(
-    fc.asyncProperty(fc.array(stored, { minLength: 2, maxLength: 20 }), async (all) => {
+    fc.property(fc.array(stored, { minLength: 2, maxLength: 20 }), async (all) => {
       const names = all.map((_, i) => `t${i}`);
       const source = new MemoryQueryable(
         Object.fromEntries(

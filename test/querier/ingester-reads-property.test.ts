@@ -1,7 +1,7 @@
 /** What reads from a ring are for: whatever was acknowledged at quorum is in the answer, as long as no more fails than may. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { OpError } from "../../src/base/errors.ts";
 import { decodeSeries, labelsOf, type TestSeries } from "../testkit/memory-queryable.ts";
 import { settle } from "../testkit/test-clock.ts";
@@ -161,7 +161,7 @@ async function read(
 
 test("every acknowledged sample is in the answer while no more fails than may [slow]", async () => {
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       scenario((quorum) => quorum - 1),
       async (given) => {
         const { members, acknowledged, all } = write(given);
@@ -184,7 +184,7 @@ test("every acknowledged sample is in the answer while no more fails than may [s
 test("however much fails: all that was acknowledged, or an error, never less", async () => {
   let refusals = 0;
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       // Who hangs for ever is ended by the deadline of the query, which this test has not.
       scenario(() => 7).map((given) => ({
         ...given,

@@ -1,7 +1,7 @@
 /** Leaving out labels, caching selections and framing change no series, however blocks and replicas share the samples. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { Registry } from "prom-client";
 import { must } from "../../src/base/assert.ts";
 import { OpError } from "../../src/base/errors.ts";
@@ -226,7 +226,7 @@ function found(set: EncodedSeriesSet, request: SelectRequest): string[] {
 
 test("series stay whole and apart, whichever labels are wanted [slow]", async () => {
   await fc.assert(
-    fc.asyncProperty(scenario, async (given) => {
+    fc.property(scenario, async (given) => {
       const store = await storeOf(given);
       const { labelsWanted, shard } = given;
       // Each range twice: the second read fills the cache, which the next range must not misuse.
@@ -245,7 +245,7 @@ test("series stay whole and apart, whichever labels are wanted [slow]", async ()
 
 test("series stay whole and apart through three replicas, alone and with blocks [slow]", async () => {
   await fc.assert(
-    fc.asyncProperty(scenario, ring, async (others, given) => {
+    fc.property(scenario, ring, async (others, given) => {
       await using stack = new AsyncDisposableStack();
       const replicas = await ringOf(given, stack);
       const store = await storeOf(others, replicas);

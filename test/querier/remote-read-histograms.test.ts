@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import protobuf from "protobufjs";
 import snappy from "snappyjs";
 import { type ReadPart, runReadJob } from "../../src/querier/remote-read/read-job.ts";
@@ -57,8 +57,8 @@ function setOf(samples: readonly MixedSample[], samplesMax = 120) {
   return seriesSet([{ labels: { a: "b" }, chunks: mixedChunks(samples, samplesMax) }]);
 }
 
-test("both formats give the floats and histograms of all replicas once, within the range [slow]", () => {
-  fc.assert(
+test("both formats give the floats and histograms of all replicas once, within the range [slow]", async () => {
+  await fc.assert(
     fc.property(mixedSeries, fc.tuple(replica, replica), (truth, replicas) => {
       const set = mergeSeriesSets(
         replicas.map(({ gaps, samplesMax }) => setOf(withoutGaps(truth, gaps), samplesMax)),

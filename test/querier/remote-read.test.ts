@@ -1,7 +1,7 @@
 /** Remote read over HTTP (injected), with the real encoder in its threads. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import protobuf from "protobufjs";
 import snappy from "snappyjs";
 import { compareLabels, type Labels } from "../../src/model/labels.ts";
@@ -135,36 +135,33 @@ test("replicas and late samples: each sample once, in order [slow]", async () =>
   const sources = [new Source(), new Source(), new Source()];
   await using api = queryFixture(sources);
   await fc.assert(
-    fc.asyncProperty(
-      fc.array(fc.array(stored, { maxLength: 4 }), { maxLength: 3 }),
-      async (all) => {
-        const distinct = all.map((series) => [
-          ...new Map(series.map((one) => [key(one.labels), one])).values(),
-        ]);
-        for (const [i, source] of sources.entries()) {
-          source.answer = () => encodeSeries(distinct[i] ?? []);
-        }
-        const expected = new Map<string, Set<number>>();
-        for (const { labels, chunks } of distinct.flat()) {
-          const times = chunks.flat().map(([timeMs]) => timeMs);
-          if (times.length === 0) continue;
-          expected.set(key(labels), new Set([...(expected.get(key(labels)) ?? []), ...times]));
-        }
-        const found = await read(api, EVERYTHING);
-        assert.equal(found.length, expected.size);
+    fc.property(fc.array(fc.array(stored, { maxLength: 4 }), { maxLength: 3 }), async (all) => {
+      const distinct = all.map((series) => [
+        ...new Map(series.map((one) => [key(one.labels), one])).values(),
+      ]);
+      for (const [i, source] of sources.entries()) {
+        source.answer = () => encodeSeries(distinct[i] ?? []);
+      }
+      const expected = new Map<string, Set<number>>();
+      for (const { labels, chunks } of distinct.flat()) {
+        const times = chunks.flat().map(([timeMs]) => timeMs);
+        if (times.length === 0) continue;
+        expected.set(key(labels), new Set([...(expected.get(key(labels)) ?? []), ...times]));
+      }
+      const found = await read(api, EVERYTHING);
+      assert.equal(found.length, expected.size);
+      assert.deepEqual(
+        found,
+        found.toSorted((left, right) => compareLabels(left.labels, right.labels)),
+      );
+      for (const { labels, samples } of found) {
+        const times = [...(expected.get(key(labels)) ?? [])].sort((left, right) => left - right);
         assert.deepEqual(
-          found,
-          found.toSorted((left, right) => compareLabels(left.labels, right.labels)),
+          samples,
+          times.map((timeMs) => [timeMs, timeMs / 2]),
         );
-        for (const { labels, samples } of found) {
-          const times = [...(expected.get(key(labels)) ?? [])].sort((left, right) => left - right);
-          assert.deepEqual(
-            samples,
-            times.map((timeMs) => [timeMs, timeMs / 2]),
-          );
-        }
-      },
-    ),
+      }
+    }),
     { numRuns: 50 },
   );
 });

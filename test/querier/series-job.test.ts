@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { compareLabels, type Labels } from "../../src/model/labels.ts";
 import { runSeriesJob } from "../../src/querier/series-job.ts";
 import { encodeSeries } from "../testkit/memory-queryable.ts";
@@ -21,8 +21,8 @@ const labelSets = fc.uniqueArray(
   { selector: (labels) => JSON.stringify(labels), maxLength: 20 },
 );
 
-test("label sets as a plain sort and JSON.stringify write them", () => {
-  fc.assert(
+test("label sets as a plain sort and JSON.stringify write them", async () => {
+  await fc.assert(
     fc.property(labelSets, fc.nat(5), (sets, limit) => {
       const sorted = sets.toSorted(compareLabels);
       const wanted = limit === 0 ? sorted : sorted.slice(0, limit);

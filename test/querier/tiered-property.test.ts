@@ -7,7 +7,7 @@
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { OpError } from "../../src/base/errors.ts";
 import { labelsOf, MemoryQueryable, type TestSeries } from "../testkit/memory-queryable.ts";
 import { indexed, samplesOf, TieredFixture } from "./blocks/fixture.ts";
@@ -115,7 +115,7 @@ function storeOf(given: Scenario): TieredFixture {
 
 test("the answer is that of one store with everything in it, and each sample is in it once", async () => {
   await fc.assert(
-    fc.asyncProperty(scenario, async (given) => {
+    fc.property(scenario, async (given) => {
       const { from, resolutionMaxMs } = given;
       const to = Math.min(HOURS, from + given.length);
       const request = {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { coverSplit, neighbours } from "../../src/query-frontend/cache/extents.ts";
 
 const STEP = 60_000;
@@ -31,7 +31,7 @@ test("a few steady steps are asked for together with the fresh ones behind them"
   assert.deepEqual(old.gaps, [{ window: steps(46, 50), isCacheable: true }]);
 });
 
-test("each step of a piece is found or asked for, once", () => {
+test("each step of a piece is found or asked for, once", async () => {
   const runs = fc.uniqueArray(fc.nat(100), { maxLength: 8 }).map((bounds) => {
     const sorted = bounds.sort((left, right) => left - right);
     return Array.from({ length: Math.floor(sorted.length / 2) }, (_, i) =>
@@ -39,7 +39,7 @@ test("each step of a piece is found or asked for, once", () => {
     ).filter(({ startMs, endMs }) => startMs <= endMs);
   });
   const window = fc.tuple(fc.nat(100), fc.nat(100)).map((ends) => ends.sort((a, b) => a - b));
-  fc.assert(
+  await fc.assert(
     fc.property(runs, window, fc.option(fc.tuple(fc.nat(50), fc.nat(50))), (all, ends, trim) => {
       const [from, to] = ends as [number, number];
       const [early, late] = trim ?? [0, 0];

@@ -1,7 +1,7 @@
 /** Over native histograms, splits, shards and cached extents give what a querier gives for the whole query. */
 import assert from "node:assert/strict";
 import { after, test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { newQueryStats } from "../../src/query/stats.ts";
 import { mixedBatch } from "../ingester/histogram-fixture.ts";
 import { IngesterFixture } from "../ingester/ingester-fixture.ts";
@@ -23,7 +23,7 @@ const START_MS = 1_700_000_400_000;
 
 const clock = new TestClock(START_MS + SCRAPES * SCRAPE_MS);
 const store = await IngesterFixture.start({ clock });
-for (const { labels, samples } of histogramData(1, START_MS)) {
+for (const { labels, samples } of await histogramData(1, START_MS)) {
   const mixed = samples.map(([timeMs, one]) => [timeMs, one === "stale" ? NaN : one] as const);
   const { values, histograms } = mixedBatch({ any: mixed });
   const batch = seriesBatch([{ labels, samples: samples.map(([timeMs]) => [timeMs, 0]) }], true);
@@ -56,7 +56,10 @@ const dashboards = fc.record({
 
 test("a sliding window over histograms gives the points and annotations of the whole query [slow]", async () => {
   const seen = newQueryStats();
-  const cases = fc.sample(dashboards, { seed: 1, numRuns: Number(process.env["RUNS"] ?? 60) });
+  const cases = await fc.sample(dashboards, {
+    seed: 1,
+    numRuns: Number(process.env["RUNS"] ?? 60),
+  });
   for (const { isSharded, windows, ...dashboard } of cases) {
     for (const [first, steps] of windows) {
       const startMs = START_MS + first * dashboard.stepMs;

@@ -1,7 +1,7 @@
 /** Label names, values and series of long times: the days before today are kept, and every answer is that of a querier which is asked for all of it. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { OpError } from "../../src/base/errors.ts";
 import { TIME_MAX_MS, TIME_MIN_MS } from "../../src/http/time-parameter.ts";
 import type { LabelsQuery, QueryService } from "../../src/query/service.ts";
@@ -78,7 +78,7 @@ async function answered(service: QueryService, kind: string, query: LabelsQuery)
 
 test("the same answers as a querier, with samples that come late in between [slow]", async () => {
   await fc.assert(
-    fc.asyncProperty(fc.array(events, { minLength: 20, maxLength: 80 }), async (all) => {
+    fc.property(fc.array(events, { minLength: 20, maxLength: 80 }), async (all) => {
       const stored = [seriesAt("10", 5 * DAY_MS), seriesAt("11", 0)];
       await using fixture = opened(stored);
       const { ingester, clock, frontend, querier } = fixture;

@@ -1,7 +1,7 @@
 /** Samples that come late, and an ingester that begins a new life: no answer out of the cache is older than they are. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { newQueryStats } from "../../src/query/stats.ts";
 import { IngesterFixture } from "../ingester/ingester-fixture.ts";
 import { TestClock } from "../testkit/test-clock.ts";
@@ -53,7 +53,7 @@ test("late samples in between [slow]", async () => {
   const cases = fc.array(steps, { minLength: 5, maxLength: 30 });
   // Time goes on from case to case.
   await fc.assert(
-    fc.asyncProperty(cases, fc.constantFrom(...frontends), async (all, frontend) => {
+    fc.property(cases, fc.constantFrom(...frontends), async (all, frontend) => {
       for (const step of all) {
         if ("passMs" in step) {
           await clock.advance(step.passMs);

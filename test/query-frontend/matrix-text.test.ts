@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { finish, type Work } from "../../src/base/work.ts";
 import { compareLabels } from "../../src/model/labels.ts";
 import { LabelTable } from "../../src/promql/engine/label-table.ts";
@@ -62,9 +62,9 @@ function answer(
 
 const plain = (bytes: Uint8Array): string => new TextDecoder().decode(bytes);
 
-test("pieces make the bytes of the whole", () => {
+test("pieces make the bytes of the whole", async () => {
   const cuts = fc.uniqueArray(fc.integer({ min: 1, max: COUNT - 1 }), { maxLength: 3 });
-  fc.assert(
+  await fc.assert(
     fc.property(grids, cuts, (grid, at) => {
       const bounds = [0, ...at.sort((left, right) => left - right), COUNT];
       const pieces = bounds.slice(1).map((to, i) => readMatrix(answer(grid, bounds[i], to)));
@@ -73,8 +73,8 @@ test("pieces make the bytes of the whole", () => {
   );
 });
 
-test("clipped to some of its steps, an answer is that of those steps", () => {
-  fc.assert(
+test("clipped to some of its steps, an answer is that of those steps", async () => {
+  await fc.assert(
     fc.property(grids, fc.nat(COUNT - 1), fc.nat(COUNT - 1), (grid, one, other) => {
       const [from, last] = [Math.min(one, other), Math.max(one, other)];
       const window = {
@@ -123,9 +123,9 @@ function mixedAnswer(all: readonly MixedSeries[], from = 0, to = COUNT): Buffer 
   return Buffer.from(JSON.stringify({ resultType: "matrix", result }));
 }
 
-test("series of histograms, and those that change type, are joined and clipped", () => {
+test("series of histograms, and those that change type, are joined and clipped", async () => {
   const step = fc.nat(COUNT - 1);
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(mixedSeries, { maxLength: 4 }), step, step, (all, one, other) => {
       const [from, to] = [Math.min(one, other), Math.max(one, other) + 1];
       const pieces = [mixedAnswer(all, 0, from), mixedAnswer(all, from, to), mixedAnswer(all, to)];

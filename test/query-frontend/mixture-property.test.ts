@@ -5,7 +5,7 @@
 
 import assert from "node:assert/strict";
 import { after, test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { parseExpr } from "../../src/promql/syntax/parser.ts";
 import { printPretty } from "../../src/promql/syntax/printer.ts";
 import { newQueryStats } from "../../src/query/stats.ts";
@@ -131,7 +131,7 @@ async function pushLate(minute: number): Promise<void> {
 test("answers are those of a querier, however they came about [slow]", async () => {
   const seen = newQueryStats();
   await fc.assert(
-    fc.asyncProperty(dashboards, async (dashboard) => {
+    fc.property(dashboards, async (dashboard) => {
       const { queried, stepMs, offsetMs, replicaLabels, steadyMinutes, refreshes, ...limits } =
         dashboard;
       const { query, inShards } = queried;

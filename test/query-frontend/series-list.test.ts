@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { runSeriesJob } from "../../src/querier/series-job.ts";
 import {
   joinSeriesLists,
@@ -26,9 +26,9 @@ const answer = (all: readonly ReturnType<typeof testSeries>[]): Uint8Array =>
   runSeriesJob({ kind: "series", set: encodeSeries(all), limit: 0 });
 const plain = (bytes: Uint8Array): string => new TextDecoder().decode(bytes);
 
-test("lists that share series make the bytes of the whole", () => {
+test("lists that share series make the bytes of the whole", async () => {
   const places = fc.array(fc.integer({ min: 1, max: 7 }), { minLength: 8, maxLength: 8 });
-  fc.assert(
+  await fc.assert(
     fc.property(allSeries, places, (all, lists) => {
       // Bit by bit: in which of three lists a series is.
       const parts = [1, 2, 4].map((bit) => all.filter((_, i) => ((lists[i] as number) & bit) > 0));

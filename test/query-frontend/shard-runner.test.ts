@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { after, test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { defaultConfig } from "../../src/config/defaults.ts";
 import { queryParts } from "../../src/promql/plan/plan.ts";
 import { QUERIER_DEFAULTS } from "../../src/query/options.ts";
@@ -146,7 +146,7 @@ const windows = fc.record({
 
 test("generated queries in shards [slow]", async () => {
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       queries,
       windows,
       fc.constantFrom(1, 2, 8),
@@ -183,7 +183,7 @@ const longQueries = fc.oneof(
 test("instant queries over long times in slices [slow]", async () => {
   answered.others = 0;
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       longQueries,
       fc.nat(89),
       fc.constantFrom(600_000, 777_000, 1_800_000),

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { intervalFor, splitWindow } from "../../src/query-frontend/split/intervals.ts";
 
 const HOUR = 3_600_000;
@@ -19,14 +19,14 @@ test("pieces end before midnight, with the steps that they had", () => {
   );
 });
 
-test("every step is in one piece, and in the one of its interval", () => {
+test("every step is in one piece, and in the one of its interval", async () => {
   const windows = fc.record({
     startMs: fc.integer({ min: -DAY, max: 400 * DAY }),
     steps: fc.integer({ min: 0, max: 2000 }),
     stepMs: fc.integer({ min: 1, max: 3 * DAY }),
     intervalMs: fc.integer({ min: 1000, max: 9 * DAY }),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(windows, ({ startMs, steps, stepMs, intervalMs }) => {
       const pieces = splitWindow({ startMs, endMs: startMs + steps * stepMs, stepMs }, intervalMs);
       let nextMs = startMs;

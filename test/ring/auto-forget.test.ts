@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { must } from "../../src/base/assert.ts";
 import { decideForget, reasonToKeep } from "../../src/replication/auto-forget.ts";
 import { planReads } from "../../src/replication/completeness.ts";
@@ -180,13 +180,13 @@ function acknowledgedBy(
   return order.slice(0, minSuccess).map(({ id }) => id);
 }
 
-test("who is forgotten takes no acknowledged row along, and every range can still be written and read [slow]", () => {
+test("who is forgotten takes no acknowledged row along, and every range can still be written and read [slow]", async () => {
   let forgotten = 0;
-  fc.assert(
+  await fc.assert(
     fc.property(
       anyMembers,
       anyViewOptions,
-      fc.infiniteStream(fc.nat(1000)),
+      fc.iterator(fc.nat(1000), { minLength: Infinity }),
       (members, options, chance) => {
         const view = new RingView(members, options);
         const { forget } = decideForget(view, { forgetAfterMs: 0, quietMs: () => 1 });

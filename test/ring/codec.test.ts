@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { crc32c } from "../../src/kernel/host/crc32c.ts";
 import { decodeRing, encodeRing, splitRing } from "../../src/ring/codec.ts";
 import {
@@ -58,8 +58,8 @@ test("golden bytes", () => {
   assert.deepEqual(decoded(bytes), EXAMPLE);
 });
 
-test("what was encoded is decoded", () => {
-  fc.assert(
+test("what was encoded is decoded", async () => {
+  await fc.assert(
     fc.property(fc.array(anyInstance, { maxLength: 4 }).map(ringOf), (ring) => {
       const bytes = encodeRing(ring);
       assert.deepEqual(encodeRing(decoded(bytes)), bytes);
@@ -85,9 +85,9 @@ test("every prefix is malformed", () => {
   }
 });
 
-test("damage behind a right checksum is malformed or an ordinary ring", () => {
+test("damage behind a right checksum is malformed or an ordinary ring", async () => {
   const bytes = encodeRing(EXAMPLE);
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.array(fc.tuple(fc.nat(bytes.length - 5), fc.nat(255)), { maxLength: 4 }),
       (damages) => {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { must } from "../../src/base/assert.ts";
 import { encodeRing } from "../../src/ring/codec.ts";
 import {
@@ -25,20 +25,20 @@ function join(...rings: readonly RingDescriptor[]): RingDescriptor {
   return rings.reduce((all, ring) => merge(all, ring).result, EMPTY_RING);
 }
 
-test("merging is commutative", () => {
-  fc.assert(fc.property(anyRing, anyRing, (a, b) => same(join(a, b), join(b, a))));
+test("merging is commutative", async () => {
+  await fc.assert(fc.property(anyRing, anyRing, (a, b) => same(join(a, b), join(b, a))));
 });
 
-test("merging is associative", () => {
-  fc.assert(
+test("merging is associative", async () => {
+  await fc.assert(
     fc.property(anyRing, anyRing, anyRing, (a, b, c) =>
       same(join(join(a, b), c), join(a, join(b, c))),
     ),
   );
 });
 
-test("merging is idempotent, and says that nothing changed", () => {
-  fc.assert(
+test("merging is idempotent, and says that nothing changed", async () => {
+  await fc.assert(
     fc.property(anyRing, anyRing, (a, b) => {
       const all = join(a, b);
       for (const part of [a, b, all]) {
@@ -50,8 +50,8 @@ test("merging is idempotent, and says that nothing changed", () => {
   );
 });
 
-test("the change has the effect of the whole, there and elsewhere", () => {
-  fc.assert(
+test("the change has the effect of the whole, there and elsewhere", async () => {
+  await fc.assert(
     fc.property(anyRing, anyRing, anyRing, (mine, incoming, others) => {
       const { result, change } = merge(mine, incoming);
       same(join(mine, change), result);
@@ -60,8 +60,8 @@ test("the change has the effect of the whole, there and elsewhere", () => {
   );
 });
 
-test("members that hear the same in any order, in any parts, however often, agree", () => {
-  fc.assert(
+test("members that hear the same in any order, in any parts, however often, agree", async () => {
+  await fc.assert(
     fc.property(
       fc.array(anyInstance, { minLength: 1, maxLength: 8 }).chain((said) =>
         fc.tuple(
@@ -87,8 +87,8 @@ test("a heartbeat travels without tokens and leaves them as they are", () => {
   assert.equal(change.get("a")?.tokens.length, 0);
 });
 
-test("a forgotten instance stays away, whatever is still heard of before", () => {
-  fc.assert(
+test("a forgotten instance stays away, whatever is still heard of before", async () => {
+  await fc.assert(
     fc.property(
       fc.array(anyInstance, { maxLength: 6 }),
       anyInstance,

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { Instance, InstanceState } from "../../src/ring/instance.ts";
 import { INSTANCE_STATES, NO_TOKENS } from "../../src/ring/instance.ts";
 import { placeTokens } from "../../src/ring/placement.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { must } from "../../src/base/assert.ts";
 import { type Arrival, entryOf } from "../../src/replication/identity.ts";
 import {
@@ -232,12 +232,12 @@ function joinAll(joiners: readonly Joiner[]): Instance[] {
   return lives.map(own);
 }
 
-test("however instances join and news travel: all become ACTIVE, no token is claimed twice [slow]", () => {
+test("however instances join and news travel: all become ACTIVE, no token is claimed twice [slow]", async () => {
   const joiner = fc.record({
     atMs: fc.constantFrom(0, 100, 1_000, 2_900, 5_000),
     delayMs: fc.constantFrom(100, 500, 2_000, 4_000),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(joiner, { minLength: 1, maxLength: 6 }), (joiners) => {
       const instances = joinAll(joiners.map((one, index) => ({ ...one, id: `i-${index}` })));
       assert.ok(instances.every(({ state }) => state === "ACTIVE"));

@@ -5,7 +5,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { planReads, ReadQuorum } from "../../src/replication/completeness.ts";
 import { REPLICA_RULES } from "../../src/replication/rules.ts";
 import { decodeRing, encodeRing } from "../../src/ring/codec.ts";
@@ -32,7 +32,7 @@ const anyStory = fc.record({
     maxLength: 7,
   }),
   order: fc.shuffledSubarray([0, 1, 2, 3, 4, 5, 6], { minLength: 7 }),
-  chance: fc.infiniteStream(fc.nat(1000)),
+  chance: fc.iterator(fc.nat(1000), { minLength: Infinity }),
 });
 
 /** Adds to `held` who acknowledged the rows of each range: as few as may be, others may lack them. */
@@ -54,9 +54,9 @@ function write(
   }
 }
 
-test("whatever was acknowledged is in the answer, or the answer says that it may be incomplete [slow]", () => {
+test("whatever was acknowledged is in the answer, or the answer says that it may be incomplete [slow]", async () => {
   const seen = { sure: 0, doubtful: 0, failed: 0 };
-  fc.assert(
+  await fc.assert(
     fc.property(anyStory, (story) => {
       const { count, zoneAware, replicationFactor, how, chance } = story;
       const options = { replicationFactor, zoneAware };
@@ -102,9 +102,15 @@ test("whatever was acknowledged is in the answer, or the answer says that it may
           heard.add(member.instance.id);
         }
       }
-      if (quorum.verdict === "failed") return void seen.failed++;
+      if (quorum.verdict === "failed") {
+        seen.failed++;
+        return;
+      }
       assert.equal(quorum.verdict, "enough", "nobody is left to wait for");
-      if (quorum.warning !== undefined) return void seen.doubtful++;
+      if (quorum.warning !== undefined) {
+        seen.doubtful++;
+        return;
+      }
       seen.sure++;
       for (const holders of held) {
         const texts = [[...holders], [...heard]].map((names) => names.join(" and ") || "nobody");

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { ringOf } from "../../src/ring/descriptor.ts";
 import type { Instance } from "../../src/ring/instance.ts";
 import { heldShares, ownershipOf } from "../../src/ring/ownership.ts";
@@ -130,8 +130,8 @@ const anyRing = fc
   .array(anyTokens, { maxLength: 5 })
   .map((lists) => lists.map((tokens, index) => instance(`i-${index}`, { tokens })));
 
-test("who joins takes keys and moves none between the others", () => {
-  fc.assert(
+test("who joins takes keys and moves none between the others", async () => {
+  await fc.assert(
     fc.property(anyRing, fc.integer({ min: 1, max: 40 }), (others, count) => {
       const taken = new Set(others.flatMap(({ tokens }) => [...tokens]));
       const tokens = placeTokens({ neighbours: others, taken, id: "new", count });
@@ -150,8 +150,8 @@ test("who joins takes keys and moves none between the others", () => {
   );
 });
 
-test("who joins gets no more than those who had most, and never worsens the spread", () => {
-  fc.assert(
+test("who joins gets no more than those who had most, and never worsens the spread", async () => {
+  await fc.assert(
     fc.property(
       fc.integer({ min: 2, max: 8 }),
       fc.array(fc.nat(7), { maxLength: 4 }),

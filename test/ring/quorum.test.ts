@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { type QuorumGroup, type QuorumVerdict, WriteQuorum } from "../../src/ring/quorum.ts";
 
 type Said = "ok" | "client" | "server";
@@ -64,8 +64,8 @@ function naivePush(groups: readonly QuorumGroup[], answers: readonly Answer[]): 
   return "stored";
 }
 
-test("the verdict after each answer is that of the plain rule, and the last one is one [slow]", () => {
-  fc.assert(
+test("the verdict after each answer is that of the plain rule, and the last one is one [slow]", async () => {
+  await fc.assert(
     fc.property(anyPush, ({ groups, answers }) => {
       const quorum = new WriteQuorum(groups);
       assert.equal(quorum.verdict.outcome, "pending");
@@ -79,8 +79,8 @@ test("the verdict after each answer is that of the plain rule, and the last one 
   );
 });
 
-test("stored means that enough replicas of each group said so", () => {
-  fc.assert(
+test("stored means that enough replicas of each group said so", async () => {
+  await fc.assert(
     fc.property(anyPush, ({ groups, answers }) => {
       const quorum = new WriteQuorum(groups);
       const stored = groups.map(() => 0);
@@ -101,8 +101,8 @@ test("stored means that enough replicas of each group said so", () => {
   );
 });
 
-test("a verdict that is one stays", () => {
-  fc.assert(
+test("a verdict that is one stays", async () => {
+  await fc.assert(
     fc.property(anyPush, ({ groups, answers }) => {
       const quorum = new WriteQuorum(groups);
       let verdict: QuorumVerdict = quorum.verdict;

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { planReads, ReadQuorum } from "../../src/replication/completeness.ts";
 import { type Member, RingView, takesWrites } from "../../src/ring/ring-view.ts";
 import { alive, anyMembers, anyViewOptions, grow, ids, keys, viewOf } from "./fixture.ts";
@@ -15,7 +15,7 @@ const anyHistory = fc.record({
   /** Of each instance by position: whether it took writes when the rows of a range came. Ranges take turns. */
   tookWrites: fc.array(fc.array(fc.boolean(), { minLength: 6, maxLength: 6 }), { minLength: 1 }),
   /** Which of the written ones acknowledged. */
-  acknowledged: fc.infiniteStream(fc.nat(1000)),
+  acknowledged: fc.iterator(fc.nat(1000), { minLength: Infinity }),
   answers: fc.array(fc.constantFrom("answers", "fails", "silent"), { minLength: 6, maxLength: 6 }),
   order: fc.shuffledSubarray([0, 1, 2, 3, 4, 5], { minLength: 6 }),
 });
@@ -44,9 +44,9 @@ function* acknowledgements(
   }
 }
 
-test("whatever was acknowledged is heard if the query has heard enough [slow]", () => {
+test("whatever was acknowledged is heard if the query has heard enough [slow]", async () => {
   let enough = 0;
-  fc.assert(
+  await fc.assert(
     fc.property(anyHistory, ({ before, options, tookWrites, acknowledged, answers, order }) => {
       const view = new RingView(before, options);
       const plan = planReads(view);
@@ -75,8 +75,8 @@ test("whatever was acknowledged is heard if the query has heard enough [slow]", 
   assert.ok(enough > 100, `only ${enough} of the queries had enough`);
 });
 
-test("all answer: it is enough, unless too many were missing from the start", () => {
-  fc.assert(
+test("all answer: it is enough, unless too many were missing from the start", async () => {
+  await fc.assert(
     fc.property(anyMembers, anyViewOptions, (members, options) => {
       const view = new RingView(members, options);
       const plan = planReads(view);
@@ -94,8 +94,8 @@ test("all answer: it is enough, unless too many were missing from the start", ()
   );
 });
 
-test("as soon as there is enough it is said: with one more, not before", () => {
-  fc.assert(
+test("as soon as there is enough it is said: with one more, not before", async () => {
+  await fc.assert(
     fc.property(anyMembers, anyViewOptions, (members, options) => {
       const view = new RingView(members, { ...options, zoneAware: false });
       const plan = planReads(view);

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { Registry } from "prom-client";
 import { KvStore } from "../../src/gossip/kv/kv-store.ts";
 import { newKvMetrics } from "../../src/gossip/kv/metrics.ts";
@@ -61,8 +61,8 @@ test("the tombstone takes the place of what was to be told of the head; tokens a
   assert.equal(a.metricsState.queue.length, 2);
 });
 
-test("members that hear of instances from two sides, some twice, hold the same ring [slow]", () => {
-  fc.assert(
+test("members that hear of instances from two sides, some twice, hold the same ring [slow]", async () => {
+  await fc.assert(
     fc.property(fc.array(anyInstance, { maxLength: 8 }), fc.nat(8), (said, cut) => {
       // Times of the test clock, so that no tombstone is old.
       const [a, b, c] = [newStore(), newStore(), newStore()];

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { ProtocolError } from "../../src/gossip/codec/protocol-error.ts";
 import { type RingDescriptor, ringOf, tombstone } from "../../src/ring/descriptor.ts";
 import { RING_VALUE } from "../../src/ring/ring-value.ts";
@@ -25,8 +25,8 @@ function sent(ring: RingDescriptor, sizeBytesMax: number): RingDescriptor[] {
   );
 }
 
-test("what changed arrives in pieces, in any order and twice, and has the effect of the whole", () => {
-  fc.assert(
+test("what changed arrives in pieces, in any order and twice, and has the effect of the whole", async () => {
+  await fc.assert(
     fc.property(
       fc.tuple(anyRing, anyRing, anyRing, anySizeMax).chain(([mine, incoming, others, max]) => {
         const pieces = sent(RING_VALUE.merge(mine, incoming).change, max);
@@ -43,8 +43,8 @@ test("what changed arrives in pieces, in any order and twice, and has the effect
   );
 });
 
-test("the merged ring is the same object only if nothing is new", () => {
-  fc.assert(
+test("the merged ring is the same object only if nothing is new", async () => {
+  await fc.assert(
     fc.property(anyRing, anyRing, anySizeMax, (mine, incoming, max) => {
       const { result, change } = RING_VALUE.merge(mine, incoming);
       assert.equal(result === mine, RING_VALUE.isEmpty(change));
@@ -55,8 +55,8 @@ test("the merged ring is the same object only if nothing is new", () => {
   );
 });
 
-test("pieces fit, or hold a single instance", () => {
-  fc.assert(
+test("pieces fit, or hold a single instance", async () => {
+  await fc.assert(
     fc.property(anyRing, anySizeMax, (ring, max) => {
       const pieces = RING_VALUE.split(ring, max);
       assert.equal(
@@ -86,8 +86,8 @@ test("a heartbeat speaks of the head, what came with tokens of both", () => {
   ]);
 });
 
-test("a later change makes one superfluous that speaks of no more: the store drops that [slow]", () => {
-  fc.assert(
+test("a later change makes one superfluous that speaks of no more: the store drops that [slow]", async () => {
+  await fc.assert(
     fc.property(anyRing, anyRing, anyRing, anyRing, (mine, earlier, later, others) => {
       const first = RING_VALUE.merge(mine, earlier);
       const second = RING_VALUE.merge(first.result, later);

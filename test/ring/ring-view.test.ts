@@ -1,13 +1,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { NO_TOKENS } from "../../src/ring/instance.ts";
 import { RingView, servesReads, takesWrites } from "../../src/ring/ring-view.ts";
 import { alive, anyView, grow, ids, instance, keys, viewOf } from "./fixture.ts";
 import { naiveWalk, naiveWriteSet } from "./naive-ring.ts";
 
-test("owners are those of a plain walk", () => {
-  fc.assert(
+test("owners are those of a plain walk", async () => {
+  await fc.assert(
     fc.property(anyView, (view) => {
       for (const key of keys(view)) {
         assert.deepEqual(ids(view.owners(key)), ids(naiveWalk(view, key, () => true)));
@@ -16,8 +16,8 @@ test("owners are those of a plain walk", () => {
   );
 });
 
-test("rows are written to the first of a plain walk that take writes, in distinct zones [slow]", () => {
-  fc.assert(
+test("rows are written to the first of a plain walk that take writes, in distinct zones [slow]", async () => {
+  await fc.assert(
     fc.property(anyView, (view) => {
       for (const key of keys(view)) {
         const { members, minSuccess, isEnough } = view.writeSet(key);
@@ -34,8 +34,8 @@ test("rows are written to the first of a plain walk that take writes, in distinc
   );
 });
 
-test("as long as any owner takes writes it gets them: the others replace only those that do not", () => {
-  fc.assert(
+test("as long as any owner takes writes it gets them: the others replace only those that do not", async () => {
+  await fc.assert(
     fc.property(anyView, (view) => {
       fc.pre(view.zones.length >= view.options.replicationFactor || !view.options.zoneAware);
       for (const key of keys(view)) {
@@ -47,8 +47,8 @@ test("as long as any owner takes writes it gets them: the others replace only th
   );
 });
 
-test("equal sets have one number, found once", () => {
-  fc.assert(
+test("equal sets have one number, found once", async () => {
+  await fc.assert(
     fc.property(anyView, (view) => {
       const byMembers = new Map<string, number>();
       for (const key of [...keys(view), ...keys(view)]) {
@@ -72,9 +72,9 @@ test("three instances are a single set, whatever the order of the walk", () => {
   assert.deepEqual([...new Set(keys(view).map((key) => view.writeSetIndex(key)))], [0]);
 });
 
-test("the only write set is that of every key, and there is one while no more take writes than there are copies [slow]", () => {
+test("the only write set is that of every key, and there is one while no more take writes than there are copies [slow]", async () => {
   const seen = { only: 0, several: 0 };
-  fc.assert(
+  await fc.assert(
     fc.property(anyView, (view) => {
       const only = view.onlyWriteSet;
       const owners = new Set(view.table.owners);
@@ -93,8 +93,8 @@ test("the only write set is that of every key, and there is one while no more ta
   for (const [what, times] of Object.entries(seen)) assert.ok(times > 50, `${what}: ${times}`);
 });
 
-test("whoever may have been written to while any one instance was replaced is asked [slow]", () => {
-  fc.assert(
+test("whoever may have been written to while any one instance was replaced is asked [slow]", async () => {
+  await fc.assert(
     fc.property(anyView, (view) => {
       for (const key of keys(view)) {
         const { holders, missing, tolerated, isEnough } = view.readSet(key);

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { REPLICA_RULES } from "../../src/replication/rules.ts";
 import { replacedBy } from "../../src/replication/succession.ts";
 import { merge, ringOf, tombstone, withoutTokens } from "../../src/ring/descriptor.ts";
@@ -108,8 +108,8 @@ test("while tokens are in dispute the table follows the states", () => {
   assert.deepEqual(ids(ring.view.owners(0)), ["b"]);
 });
 
-test("whatever is heard in whatever order, the view is that of a ring that heard it at once [slow]", () => {
-  fc.assert(
+test("whatever is heard in whatever order, the view is that of a ring that heard it at once [slow]", async () => {
+  await fc.assert(
     fc.property(fc.array(anyInstance, { maxLength: 12 }), (said) => {
       const ring = new Ring(OPTIONS);
       for (const one of said) tell(ring, one);

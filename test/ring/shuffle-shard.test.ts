@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { must } from "../../src/base/assert.ts";
 import { REPLICA_RULES } from "../../src/replication/rules.ts";
 import { withState } from "../../src/replication/state.ts";
@@ -43,8 +43,8 @@ function without(left: readonly string[], right: readonly string[]): string[] {
   return left.filter((id) => !right.includes(id));
 }
 
-test("a shard has the size that was asked for, the same number in each zone", () => {
-  fc.assert(
+test("a shard has the size that was asked for, the same number in each zone", async () => {
+  await fc.assert(
     fc.property(anyLayout, anyTenant, anySize, (shape, tenant, size) => {
       const view = layout(shape);
       const shard = shuffleShard(view, { tenant, size }).members;
@@ -63,13 +63,13 @@ test("a shard has the size that was asked for, the same number in each zone", ()
   );
 });
 
-test("it depends on nothing but ids and tenant: not on health, state or what was there before", () => {
-  fc.assert(
+test("it depends on nothing but ids and tenant: not on health, state or what was there before", async () => {
+  await fc.assert(
     fc.property(
       anyLayout,
       anyTenant,
       anySize,
-      fc.infiniteStream(fc.boolean()),
+      fc.iterator(fc.boolean(), { minLength: Infinity }),
       (shape, tenant, size, chance) => {
         const view = layout(shape);
         const changed = view.members.toReversed().map(({ instance: one }) => ({
@@ -97,8 +97,8 @@ test("these tenants are on these instances: it is so in every version", () => {
   ]);
 });
 
-test("a larger shard contains the smaller", () => {
-  fc.assert(
+test("a larger shard contains the smaller", async () => {
+  await fc.assert(
     fc.property(anyLayout, anyTenant, anySize, anySize, (shape, tenant, one, other) => {
       const view = layout(shape);
       const small = shardOf(view, tenant, Math.min(one, other));
@@ -107,8 +107,8 @@ test("a larger shard contains the smaller", () => {
   );
 });
 
-test("who comes takes the place of one at most, and who goes is replaced by one", () => {
-  fc.assert(
+test("who comes takes the place of one at most, and who goes is replaced by one", async () => {
+  await fc.assert(
     fc.property(anyLayout, anyTenant, anySize, fc.nat(100), (shape, tenant, size, which) => {
       const all = layout(shape);
       const gone = must(all.members[which % all.members.length], "the ring is not empty");
@@ -257,9 +257,9 @@ class LivingRing {
   }
 }
 
-test("who was in the shard at any time within the look-back is read, as long as it is in the ring [slow]", () => {
+test("who was in the shard at any time within the look-back is read, as long as it is in the ring [slow]", async () => {
   let replaced = 0;
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.record({
         zoneAware: fc.boolean(),
@@ -306,8 +306,8 @@ test("who was in the shard at any time within the look-back is read, as long as 
   assert.ok(replaced > 50, `the look-back mattered ${replaced} times`);
 });
 
-test("when nothing has happened for the look-back, reads ask whom writes go to", () => {
-  fc.assert(
+test("when nothing has happened for the look-back, reads ask whom writes go to", async () => {
+  await fc.assert(
     fc.property(anyLayout, anyTenant, anySize, (shape, tenant, size) => {
       const view = layout(shape);
       const lookBack = { nowMs: NOW_MS, lookBackMs: 1000 };

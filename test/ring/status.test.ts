@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { REPLICA_RULES } from "../../src/replication/rules.ts";
 import { ringOf } from "../../src/ring/descriptor.ts";
 import { whatIf } from "../../src/ring/impact.ts";
@@ -30,8 +30,8 @@ function near(actual: number | undefined, expected: number): void {
   assert.ok(Math.abs((actual ?? Number.NaN) - expected) < 1e-9, `${actual}, not ${expected}`);
 }
 
-test("what one owns is the ranges that a walk begins with; within its zone, if zones matter", () => {
-  fc.assert(
+test("what one owns is the ranges that a walk begins with; within its zone, if zones matter", async () => {
+  await fc.assert(
     fc.property(anyView, (view) => {
       const { owned, byZone } = ownershipOf(view);
       const zones = view.options.zoneAware ? view.zones : [""];
@@ -66,8 +66,8 @@ test("a member of a zone that has no tokens yet owns nothing, and changes no oth
   for (const [id, part] of before) near(after.get(id), part);
 });
 
-test("what one holds is the ranges that it is an owner of [slow]", () => {
-  fc.assert(
+test("what one holds is the ranges that it is an owner of [slow]", async () => {
+  await fc.assert(
     fc.property(anyView, (view) => {
       const held = heldShares(view);
       for (const member of view.members) {
@@ -110,8 +110,8 @@ function naiveImpact(view: RingView, without: Member | undefined): Record<string
   return impact;
 }
 
-test("what would be below quorum is what plain walks find, with and without each instance [slow]", () => {
-  fc.assert(
+test("what would be below quorum is what plain walks find, with and without each instance [slow]", async () => {
+  await fc.assert(
     fc.property(anyView, (view) => {
       for (const without of [undefined, ...view.members]) {
         const expected = naiveImpact(view, without);
@@ -205,8 +205,8 @@ test("the status shows each member as it is now, and sums by zone", () => {
   assert.equal(status.zoneAware, true);
 });
 
-test("a status survives JSON, whatever the ring [slow]", () => {
-  fc.assert(
+test("a status survives JSON, whatever the ring [slow]", async () => {
+  await fc.assert(
     fc.property(anyMembers, (members) => {
       const ring = new Ring(OPTIONS);
       ring.update(ringOf(members.map((member) => member.instance)), NOW_MS);

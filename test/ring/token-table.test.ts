@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { TOKEN_SPACE, TokenTable } from "../../src/ring/token-table.ts";
 import { instance } from "./fixture.ts";
 
@@ -16,8 +16,8 @@ const anyOwners = fc
     ),
   );
 
-test("a key is in the range of the first token above it, as a plain search finds it", () => {
-  fc.assert(
+test("a key is in the range of the first token above it, as a plain search finds it", async () => {
+  await fc.assert(
     fc.property(anyOwners, fc.array(anyToken), (owners, keys) => {
       const table = new TokenTable(owners);
       fc.pre(table.tokens.length > 0);
@@ -29,8 +29,8 @@ test("a key is in the range of the first token above it, as a plain search finds
   );
 });
 
-test("ranges cover the space once", () => {
-  fc.assert(
+test("ranges cover the space once", async () => {
+  await fc.assert(
     fc.property(anyOwners, (owners) => {
       const table = new TokenTable(owners);
       fc.pre(table.tokens.length > 0);
@@ -43,8 +43,8 @@ test("ranges cover the space once", () => {
   );
 });
 
-test("a token that several claim is of one that is not leaving, then of the lowest id", () => {
-  fc.assert(
+test("a token that several claim is of one that is not leaving, then of the lowest id", async () => {
+  await fc.assert(
     fc.property(anyOwners, (owners) => {
       const table = new TokenTable(owners);
       for (const [range, token] of table.tokens.entries()) {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import {
   type BreakerState,
   CIRCUIT_BREAKER_DEFAULTS,
@@ -159,7 +159,7 @@ class PlainBreaker {
   }
 }
 
-test("the same as a breaker that remembers everything", () => {
+test("the same as a breaker that remembers everything", async () => {
   const outcome = fc.constantFrom<Outcome>("success", "success", "failure", "ignored");
   const step = fc.oneof(
     fc.record({ waitMs: fc.integer({ min: 0, max: 3000 }) }),
@@ -175,7 +175,7 @@ test("the same as a breaker that remembers everything", () => {
     probesMax: fc.integer({ min: 1, max: 4 }),
   });
   const seen = new Set<BreakerState>();
-  fc.assert(
+  await fc.assert(
     fc.property(options, fc.array(step, { maxLength: 120, size: "max" }), (chosen, steps) => {
       const clock = new HandClock();
       const breaker = new CircuitBreaker(chosen, clock);

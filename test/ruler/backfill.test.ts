@@ -424,7 +424,9 @@ test("a second backfill of a tenant waits for its turn", async () => {
   const rig = new Rig();
   await rig.store([RULE]);
   const refused = Promise.withResolvers<void>();
-  rig.onResponse = async (body) => void (body.includes("at a time") && refused.resolve());
+  rig.onResponse = async (body) => {
+    body.includes("at a time") && refused.resolve();
+  };
   rig.script = () => refused.promise.then(() => pods("a"));
   await Promise.all([rig.run(0, /Wrote 5/), rig.run(0, /Would write 5/, "--dry-run")]);
   assert.deepEqual(await rig.stored(), { a: "01234" });

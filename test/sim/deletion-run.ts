@@ -336,7 +336,7 @@ class DeletionRun {
 
   async #until(fault: string, holds: () => boolean | Promise<boolean>): Promise<boolean> {
     const { clock } = this.cluster;
-    for (const untilMs = clock.monotonicMs() + END_MS_MAX; clock.monotonicMs() < untilMs; ) {
+    for (const untilMs = clock.monotonicMs() + END_MS_MAX; clock.monotonicMs() < untilMs;) {
       if (await holds()) return true;
       await this.cluster.sleep(200);
     }

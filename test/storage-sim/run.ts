@@ -75,8 +75,10 @@ async function perform(world: World, faults: Faults, step: Step): Promise<void> 
       return await faults.copyBucket();
     case "snapshot-disk":
       return faults.snapshotDisk();
-    case "query":
-      return void (await checkQueries(world, step));
+    case "query": {
+      await checkQueries(world, step);
+      return;
+    }
     case "recover":
       return await faults.recover(step.by);
     default:

@@ -132,7 +132,7 @@ export class World {
   }
 
   async run(forMs: number, { isIdle = false } = {}): Promise<void> {
-    for (let leftMs = forMs; leftMs > 0; ) {
+    for (let leftMs = forMs; leftMs > 0;) {
       if (!isIdle) await this.push("busy");
       const leapMs = leftMs > 2 * LONG_LEAP_MS ? LONG_LEAP_MS : LEAP_MS;
       await this.time.leap(leapMs);

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { finish } from "../../src/base/work.ts";
 import {
   type LabelStatistic,
@@ -43,7 +43,7 @@ test("each series counts once, wherever its copies are", async () => {
   const ingesters = fc.integer({ min: 3, max: 6 });
   const series = fc.array(fc.tuple(fc.constantFrom("a", "b", "cc"), fc.nat({ max: 5 })));
   await fc.assert(
-    fc.asyncProperty(ingesters, series, async (count, all) => {
+    fc.property(ingesters, series, async (count, all) => {
       const stored: string[][] = Array.from({ length: count }, () => []);
       for (const [value, first] of all) {
         for (const copy of [0, 1, 2]) stored[(first + copy) % count]?.push(value);

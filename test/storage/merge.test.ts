@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { emptySeriesSet } from "../../src/storage/encoded-series.ts";
 import { mergeSeriesSets } from "../../src/storage/merge.ts";
 import {
@@ -52,8 +52,8 @@ const source = fc
   .uniqueArray(series, { selector: (one) => JSON.stringify(one.labels), maxLength: 6 })
   .map((all) => mergedPlainly([all]));
 
-test("merging equals the plain twin [slow]", () => {
-  fc.assert(
+test("merging equals the plain twin [slow]", async () => {
+  await fc.assert(
     fc.property(fc.array(source, { maxLength: 4 }), (sources) => {
       const merged = decodeSeries(mergeSeriesSets(sources.map((one) => encodeSeries(one))));
       assert.deepEqual(merged, mergedPlainly(sources));
@@ -62,8 +62,8 @@ test("merging equals the plain twin [slow]", () => {
   );
 });
 
-test("a replica adds nothing", () => {
-  fc.assert(
+test("a replica adds nothing", async () => {
+  await fc.assert(
     fc.property(source, (one) => {
       const merged = mergeSeriesSets([encodeSeries(one), encodeSeries(one), encodeSeries(one)]);
       assert.deepEqual(decodeSeries(merged), one);
@@ -72,8 +72,8 @@ test("a replica adds nothing", () => {
   );
 });
 
-test("perfect replicas, in whatever order, give the first set itself", () => {
-  fc.assert(
+test("perfect replicas, in whatever order, give the first set itself", async () => {
+  await fc.assert(
     fc.property(source, (one) => {
       const first = encodeSeries(one);
       const merged = mergeSeriesSets([first, encodeSeries([...one].reverse())]);

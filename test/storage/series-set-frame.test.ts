@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { crc32c } from "../../src/kernel/host/crc32c.ts";
 import { type EncodedSeriesSet, transferList } from "../../src/storage/encoded-series.ts";
 import {
@@ -70,8 +70,8 @@ function columns(
   return { timestampsMs: BigInt64Array.from(times), values: Float64Array.from(values) };
 }
 
-test("a set comes back as it was, column by column", () => {
-  fc.assert(
+test("a set comes back as it was, column by column", async () => {
+  await fc.assert(
     fc.property(sets, (set) => {
       const bytes = encodeSeriesSet(set);
       assert.equal(bytes.length, frameSizeBytes(set));
@@ -82,8 +82,8 @@ test("a set comes back as it was, column by column", () => {
   );
 });
 
-test("bytes may arrive in any pieces; the set lies in the one buffer they were put into", () => {
-  fc.assert(
+test("bytes may arrive in any pieces; the set lies in the one buffer they were put into", async () => {
+  await fc.assert(
     fc.property(sets, fc.array(fc.nat(200)), (set, cuts) => {
       const bytes = encodeSeriesSet(set);
       const receiver = new SeriesSetReceiver(bytes.length);
@@ -167,8 +167,8 @@ test("golden bytes of version 2, with series ids", () => {
   assert.deepEqual(decoded(Buffer.from(golden, "hex")), set);
 });
 
-test("series ids arrive with any set, and the checksum covers them", () => {
-  fc.assert(
+test("series ids arrive with any set, and the checksum covers them", async () => {
+  await fc.assert(
     fc.property(sets, (plain) => {
       const seriesIds = Uint8Array.from({ length: 16 * plain.seriesCount }, (_, i) => i + 1);
       const frame = encodeSeriesSet({ ...plain, seriesIds });
@@ -239,8 +239,8 @@ test("a sender that is wrong is told apart, by column and place", () => {
   );
 });
 
-test("whatever the bytes, decoding gives a set within its bounds or says what is wrong [slow]", () => {
-  fc.assert(
+test("whatever the bytes, decoding gives a set within its bounds or says what is wrong [slow]", async () => {
+  await fc.assert(
     fc.property(
       sets,
       fc.array(fc.record({ at: fc.nat(400), value: fc.nat(0xffff_ffff) }), { maxLength: 4 }),

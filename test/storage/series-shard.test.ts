@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { Buffer } from "node:buffer";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { finish } from "../../src/base/work.ts";
 import type { Labels } from "../../src/model/labels.ts";
 import { xxhash64 } from "../../src/promql/engine/xxhash64.ts";
@@ -34,7 +34,7 @@ function namesOf(set: EncodedSeriesSet): string[] {
 
 test("heads, blocks and whatever is filtered afterwards have the same series of a shard [slow]", async () => {
   await fc.assert(
-    fc.asyncProperty(seriesLists, shards, async (list, shard) => {
+    fc.property(seriesLists, shards, async (list, shard) => {
       const expected = list
         .filter(({ labels }) => hashOf(labels) % BigInt(shard.count) === BigInt(shard.index))
         .map(({ labels }) => textOf(labels))
@@ -58,11 +58,11 @@ test("heads, blocks and whatever is filtered afterwards have the same series of 
   );
 });
 
-test("shards of different counts have series in common or not", () => {
+test("shards of different counts have series in common or not", async () => {
   const shard = fc
     .tuple(fc.integer({ min: 1, max: 12 }), fc.nat())
     .map(([count, number]) => ({ index: number % count, count }));
-  fc.assert(
+  await fc.assert(
     fc.property(shard, shard, (one, other) => {
       const hashes = Array.from({ length: one.count * other.count }, (_, hash) => hash);
       const isOf = ({ index, count }: SeriesShard, hash: number) => hash % count === index;

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import test from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { readAggregates } from "../../src/storage/aggregate-parts.ts";
 import { decodeSpans, encodeSpans } from "../../src/storage/span-codec.ts";
 import { type Span, spansOfSamples } from "../../src/storage/spans.ts";
@@ -31,9 +31,9 @@ test("spans stored with encoding 130 stay readable, and another encoding is igno
   assert.deepEqual(readAggregates(Buffer.from(stored.replace("0a82", "0a83"), "hex")), {});
 });
 
-test("spans of any times and values survive encoding", () => {
+test("spans of any times and values survive encoding", async () => {
   const sample = fc.tuple(fc.integer({ min: 1, max: 80 }), fc.oneof(fc.maxSafeNat(), fc.double()));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.constantFrom(-500, 1.8e12), fc.array(sample), (startMs, samples) => {
       let timeMs: number = startMs;
       const times = Float64Array.from(samples, ([stepMs]) => (timeMs += stepMs));

@@ -1,14 +1,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { SymbolTable } from "../../src/storage/symbol-table.ts";
 
 /** Few different ones, so that they come again; any bytes. */
 const texts = fc.array(fc.uint8Array({ maxLength: 3, max: 5 }), { maxLength: 300 });
 
 for (const probesMax of [32, 1, 0]) {
-  test(`numbers texts as a Map does, where ${probesMax} others may be in the way`, () => {
-    fc.assert(
+  test(`numbers texts as a Map does, where ${probesMax} others may be in the way`, async () => {
+    await fc.assert(
       fc.property(texts, (asked) => {
         const twin = new Map<string, number>();
         const sizeBytes = asked.reduce((sum, text) => sum + text.length, 0);

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { blockDirectory, blockFile } from "../../src/blocks/layout.ts";
 import { ulid } from "../blocks/bucket-fixture.ts";
 import { putBlock } from "../testkit/bucket-block.ts";
@@ -139,7 +139,7 @@ test("a flipped bit anywhere in a block: a failure that names the block, or the 
     bit: fc.nat({ max: 7 }),
   });
   await fc.assert(
-    fc.asyncProperty(damage, async ({ file, place, bit }) => {
+    fc.property(damage, async ({ file, place, bit }) => {
       const { gateway, bucket } = newGateway();
       await putBlock(bucket, SECOND, other);
       for (const path of ["meta.json", "index", "chunks/000001"]) {
@@ -175,7 +175,7 @@ test("a flipped bit anywhere in a header on this disk changes no answer [slow]",
   const pristine = await disk.files.readFile(path);
   const place = fc.record({ at: fc.nat({ max: pristine.length - 1 }), bit: fc.nat({ max: 7 }) });
   await fc.assert(
-    fc.asyncProperty(place, async ({ at, bit }) => {
+    fc.property(place, async ({ at, bit }) => {
       const { gateway, files } = newGateway({ bucket });
       const bytes = pristine.slice();
       bytes[at] = (bytes[at] as number) ^ (1 << bit);

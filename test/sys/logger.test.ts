@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { OpError } from "../../src/base/errors.ts";
 import type { Logger } from "../../src/base/logger.ts";
 import { createLogger, type LoggerOptions, logfmtOfJson } from "../../src/sys/logger.ts";
@@ -79,8 +79,8 @@ test("an operational error comes without a stack, unless a bug caused it", () =>
   assert.match(bug ?? "", /caused by: TypeError: inner\n +at /);
 });
 
-test("logfmt of any text is one line that can be taken apart again [slow]", () => {
-  fc.assert(
+test("logfmt of any text is one line that can be taken apart again [slow]", async () => {
+  await fc.assert(
     fc.property(fc.string({ unit: "binary" }), (text) => {
       const line = logfmtOfJson(JSON.stringify({ ts: "t", level: "info", msg: "m", text }));
       assert.equal(line.indexOf("\n"), line.length - 1);

@@ -1,6 +1,6 @@
 /** Series of floats and native histograms as chunks, written and read without the code that merges them. */
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import {
   decodeHistogramChunk,
   encodeHistogramChunks,

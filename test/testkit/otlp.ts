@@ -1,5 +1,5 @@
 /** Generated OTLP requests in the shape of their JSON, and the decoders run to the end. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { jsonToProtobuf } from "../../src/wire/otlp/json.ts";
 import { ProtoWriter } from "../../src/wire/otlp/proto-writer.ts";
 

@@ -1,5 +1,5 @@
 /** Batches as push frames carry them, and what is needed to damage a frame on purpose. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { crc32c } from "../../src/kernel/host/crc32c.ts";
 import type { PushFrameBatch } from "../../src/wire/push-frame.ts";
 import { canonicalLabels } from "./series-batch.ts";

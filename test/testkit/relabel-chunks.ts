@@ -9,7 +9,7 @@ function crc32c(bytes: Uint8Array): number {
 
 /** Gives the integer histogram chunks of a segment another encoding, in place. Chunks must be shorter than 16 KiB. */
 export function relabelHistograms(segment: Buffer, encoding: number): void {
-  for (let at = 8; at < segment.length; ) {
+  for (let at = 8; at < segment.length;) {
     let length = segment.readUInt8(at++);
     if (length >= 128) length += 128 * (segment.readUInt8(at++) - 1);
     if (segment[at] === 2) segment[at] = encoding;

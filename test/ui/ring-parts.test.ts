@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { TOKEN_SPACE, type TokenOwner, TokenTable } from "../../src/ring/token-table.ts";
 import {
   binOwners,
@@ -38,8 +38,8 @@ function keysIn(owners: readonly TokenOwner[], owner: number, from: number, to: 
   return keys;
 }
 
-test("each bin goes to an owner of which none has more of it", () => {
-  fc.assert(
+test("each bin goes to an owner of which none has more of it", async () => {
+  await fc.assert(
     fc.property(anyOwners, fc.integer({ min: 1, max: 50 }), (owners, binCount) => {
       const bins = binOwners(owners, binCount);
       for (const [bin, owner] of bins.entries()) {
@@ -61,8 +61,8 @@ test("nobody owns anything of a ring without tokens", () => {
   assert.deepEqual([...binOwners(owners, 3)], [-1, -1, -1]);
 });
 
-test("the same tokens are binned once", () => {
-  fc.assert(
+test("the same tokens are binned once", async () => {
+  await fc.assert(
     fc.property(anyOwners, (owners) => {
       const bins = cachedBinOwners(owners, 7);
       assert.deepEqual(bins, binOwners(owners, 7));
@@ -76,11 +76,11 @@ test("the same tokens are binned once", () => {
   );
 });
 
-test("dashes cover exactly the bins of the owner, and go round once", () => {
+test("dashes cover exactly the bins of the owner, and go round once", async () => {
   const anyBins = fc
     .array(fc.nat(3), { minLength: 1, maxLength: 60 })
     .map((bins) => Int32Array.from(bins));
-  fc.assert(
+  await fc.assert(
     fc.property(anyBins, fc.nat(3), (bins, owner) => {
       const dashes = dashesOf(bins, owner);
       assert.equal(dashes.length % 2, 0);

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { type Column, sortedTable } from "../../src/ui/sorted-table.ts";
 
 interface Row {
@@ -34,8 +34,8 @@ const anyRows = fc.uniqueArray(
   { selector: ({ name }) => name },
 );
 
-test("numbers order by value, equals stay as they were, and down is up reversed", () => {
-  fc.assert(
+test("numbers order by value, equals stay as they were, and down is up reversed", async () => {
+  await fc.assert(
     fc.property(anyRows, (rows) => {
       const up = rows.toSorted((left, right) => left.size - right.size).map(({ name }) => name);
       const down = rows.toSorted((left, right) => right.size - left.size).map(({ name }) => name);

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { parse } from "yaml";
 import type { MetricRelabelConfig } from "../../src/model/limits.ts";
 import { compileRelabel } from "../../src/model/relabel.ts";
@@ -12,7 +12,7 @@ function dropped(names: readonly string[], candidates: readonly string[]): strin
   return candidates.filter((name) => !relabel(new Map([["__name__", name]])));
 }
 
-test("the rule drops exactly its names, whatever they contain", () => {
+test("the rule drops exactly its names, whatever they contain", async () => {
   const awkward = fc.constantFrom(
     ...Array.from("a.|*\\'\"$#{}()[]^ \n\r\t\0\u0085\u00a0\u2028\ufeffé😀"),
   );
@@ -30,7 +30,7 @@ test("the rule drops exactly its names, whatever they contain", () => {
     );
     assert.doesNotMatch(dropRules(listed), /\$/);
   });
-  fc.assert(property, { seed: SEED, numRuns: 25 });
+  await fc.assert(property, { seed: SEED, numRuns: 25 });
 });
 
 test("ordinary names stay readable, and long lists are split", () => {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { packLabels, unpackLabels } from "../../src/model/exemplars-metadata.ts";
 import { BatchReader, BatchWriter } from "../../src/wire/exemplar-metadata-batch.ts";
 import { decodeCanonicalLabels } from "../../src/wire/remote-write.ts";
@@ -10,8 +10,8 @@ const plain = <Value extends object>(value: Value): Value => ({ ...value });
 const labels = (minLength: number) =>
   fc.array(fc.record({ name: text, value: text }).map(plain), { minLength, maxLength: 3 });
 
-test("packed labels are canonical label bytes, as protobufjs reads them", () => {
-  fc.assert(
+test("packed labels are canonical label bytes, as protobufjs reads them", async () => {
+  await fc.assert(
     fc.property(labels(0), (original) => {
       const packed = packLabels(original);
       assert.deepEqual(decodeCanonicalLabels(Buffer.from(packed, "latin1")), original);
@@ -20,14 +20,14 @@ test("packed labels are canonical label bytes, as protobufjs reads them", () => 
   );
 });
 
-test("exemplars round-trip", () => {
+test("exemplars round-trip", async () => {
   const exemplar = fc.record({
     series: fc.oneof(labels(1), fc.constant([{ name: "a", value: "b" }])).map(packLabels),
     timestampMs: fc.maxSafeInteger(),
     value: fc.double(),
     labels: labels(0).map(packLabels),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(exemplar.map(plain), { maxLength: 5 }), (exemplars) => {
       const writer = new BatchWriter();
       for (const one of exemplars) writer.exemplar(one);
@@ -36,9 +36,9 @@ test("exemplars round-trip", () => {
   );
 });
 
-test("metadata round-trips", () => {
+test("metadata round-trips", async () => {
   const entry = fc.record({ metricFamily: text, type: text, help: text, unit: text });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(entry.map(plain), { maxLength: 5 }), (entries) => {
       const writer = new BatchWriter();
       for (const one of entries) writer.metadata(one);

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { decodeHistogram, encodeHistogram } from "../../src/wire/histogram.ts";
 import { histogram, histogramRuns } from "../testkit/histograms.ts";
 import { SEED } from "../testkit/seed.ts";
@@ -14,8 +14,8 @@ test("an integer histogram has packed deltas, and a count even when that is 0", 
   assert.match(hex(encodeHistogram(histogram())), /^0800/);
 });
 
-test("histograms and stale markers survive encoding", () => {
-  fc.assert(
+test("histograms and stale markers survive encoding", async () => {
+  await fc.assert(
     fc.property(histogramRuns(), fc.maxSafeInteger(), (run, timestampMs) => {
       for (const one of run) {
         const decoded = decodeHistogram(encodeHistogram(one, timestampMs));

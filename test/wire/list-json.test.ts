@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import test from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { finish } from "../../src/base/work.ts";
 import { listJson, parseListJson } from "../../src/wire/list-json.ts";
 
@@ -9,8 +9,8 @@ const text = fc.string({
   maxLength: 4,
 });
 
-test("a list in steps is what JSON.stringify writes, and is read back whatever its texts look like", () => {
-  fc.assert(
+test("a list in steps is what JSON.stringify writes, and is read back whatever its texts look like", async () => {
+  await fc.assert(
     fc.property(fc.array(text, { maxLength: 8 }), fc.nat(3000), (some, times) => {
       const items = Array.from({ length: times }, () => some).flat();
       const json = Buffer.concat(finish(listJson(items)));

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { attributes, encodeOtlp, OTLP_REQUEST, resourceMetrics } from "../../e2e/harness/otlp.ts";
 import { type Attribute, valueOf } from "../../src/wire/otlp/attributes.ts";
 import { readDataPoint } from "../../src/wire/otlp/data-point.ts";
@@ -175,8 +175,8 @@ function expected(bytes: Buffer): object[] {
   }));
 }
 
-test("protobuf and JSON are decoded as protobufjs decodes them [slow]", () => {
-  fc.assert(
+test("protobuf and JSON are decoded as protobufjs decodes them [slow]", async () => {
+  await fc.assert(
     fc.property(anyOtlpRequest, fc.nat(1), (request, indent) => {
       const bytes = encodeOtlp(request);
       const wanted = expected(bytes);
@@ -212,7 +212,7 @@ test("string attributes of every length, and times of every size, survive JSON",
   }
 });
 
-test("the shortcuts for compact JSON accept and write what the general path does", () => {
+test("the shortcuts for compact JSON accept and write what the general path does", async () => {
   const outcome = (text: string): Buffer | "refused" => {
     try {
       return transcode(text);
@@ -226,7 +226,7 @@ test("the shortcuts for compact JSON accept and write what the general path does
     unit: fc.constantFrom(...'ab#]! ü"\\\n\u001f'.split("")),
     maxLength: 12,
   });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.oneof(digits, decimal), fc.oneof(text, fc.constant("a")), (number, value) => {
       const point = `{"attributes":[{"key":"k","value":{"stringValue":"${value}"}}],"asDouble":${number}}`;
       const request = `{"resourceMetrics":[{"scopeMetrics":[{"metrics":[{"gauge":{"dataPoints":[${point}]}}]}]}]}`;

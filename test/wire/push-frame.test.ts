@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import {
   asFailoverFrame,
   decodePushFrame,
@@ -112,8 +112,8 @@ test("the bytes of the example with start timestamps", () => {
   assert.deepEqual(mustDecode(frame).startAgesMs, batch.startAgesMs);
 });
 
-test("a batch comes back as it was, and its header says how much it holds", () => {
-  fc.assert(
+test("a batch comes back as it was, and its header says how much it holds", async () => {
+  await fc.assert(
     fc.property(frameRows, fc.nat(7), (rows, shift) => {
       const batch = frameBatch(rows);
       const frame = encodePushFrame(batch);
@@ -130,8 +130,8 @@ test("a batch comes back as it was, and its header says how much it holds", () =
   );
 });
 
-test("a frame of chosen rows is that of a batch with those rows", () => {
-  fc.assert(
+test("a frame of chosen rows is that of a batch with those rows", async () => {
+  await fc.assert(
     fc.property(frameRows, fc.array(fc.nat()), (rows, picks) => {
       const chosen = rows.length === 0 ? [] : picks.map((pick) => pick % rows.length);
       assert.deepEqual(
@@ -196,8 +196,8 @@ test("what is wrong with a frame is said, with its place", () => {
   }
 });
 
-test("a header cannot claim more than the frame can hold", () => {
-  fc.assert(
+test("a header cannot claim more than the frame can hold", async () => {
+  await fc.assert(
     fc.property(frameRows, fc.nat(19), fc.nat(255), (rows, at, byte) => {
       const frame = encodePushFrame(frameBatch(rows));
       frame[at] = byte;

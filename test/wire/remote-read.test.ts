@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { OpError } from "../../src/base/errors.ts";
 import { decodeReadAnswer, encodeReadRequest } from "../../src/wire/remote-read.ts";
 
@@ -41,8 +41,8 @@ test("golden bytes of a question and its answer", () => {
   ]);
 });
 
-test("a damaged answer is refused", () => {
-  fc.assert(
+test("a damaged answer is refused", async () => {
+  await fc.assert(
     fc.property(fc.nat(ANSWER.length - 1), fc.integer({ min: 1, max: 255 }), (at, change) => {
       const damaged = Uint8Array.from(ANSWER);
       damaged[at] = (damaged[at] as number) ^ change;

@@ -160,7 +160,7 @@ function wordsOf(values: Float64Array): Int32Array {
 
 function firstAtOrAfter(times: Float64Array, timeMs: number): number {
   let low = 0;
-  for (let high = times.length; low < high; ) {
+  for (let high = times.length; low < high;) {
     const middle = (low + high) >>> 1;
     if ((times[middle] as number) < timeMs) low = middle + 1;
     else high = middle;

@@ -172,7 +172,7 @@ async function inBatches<Pushed, Checked extends Valid<unknown>>(
   function* nextBatch(): Work<Checked[]> {
     const batch: Checked[] = [];
     const end = Math.min(pushed.length, at + BATCH_ITEMS_MAX);
-    for (let sizeBytes = 0; at < end && sizeBytes < BATCH_BYTES_MAX; ) {
+    for (let sizeBytes = 0; at < end && sizeBytes < BATCH_BYTES_MAX;) {
       const checked = check(pushed[at++] as Pushed);
       if (checked !== undefined) batch.push(checked);
       sizeBytes += checked?.sizeBytes ?? 0;

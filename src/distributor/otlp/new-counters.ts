@@ -124,7 +124,7 @@ function seriesIn(reader: ProtoReader, span: Span): Span[] {
 /** A translated series begins with its labels, and has a sample after them. */
 function labelsEnd(reader: ProtoReader, series: Span): number {
   let end = series.start;
-  for (reader.enter(series); reader.int32() === ((1 << 3) | BYTES); ) end = reader.span().end;
+  for (reader.enter(series); reader.int32() === ((1 << 3) | BYTES);) end = reader.span().end;
   return end;
 }
 
@@ -132,7 +132,7 @@ function labelsEnd(reader: ProtoReader, series: Span): number {
 function rewritten(reader: ProtoReader, starts: ReadonlyMap<number, number>): Buffer {
   const { bytes } = reader;
   const out = newWriter(bytes.length + 16 * starts.size);
-  for (reader.enter({ start: 0, end: bytes.length }); reader.hasMore; ) {
+  for (reader.enter({ start: 0, end: bytes.length }); reader.hasMore;) {
     const from = reader.position;
     reader.int32();
     const { start, end } = reader.span();

@@ -16,9 +16,4 @@ export class ProtocolError extends Error {
  * "incomplete" is also what a stream decoder sees while the rest is still on its way. Values are labels of a metric.
  */
 export type ProtocolFault =
-  | "incomplete"
-  | "malformed"
-  | "too-large"
-  | "wrong-label"
-  | "wrong-key"
-  | "wrong-checksum";
+  "incomplete" | "malformed" | "too-large" | "wrong-label" | "wrong-key" | "wrong-checksum";

@@ -42,7 +42,7 @@ export class MemberTable {
     isWanted: (member: MemberRecord) => boolean,
     goneBeforeMs: number,
   ): MemberRecord | undefined {
-    for (let checked = 0; checked < this.#order.length; ) {
+    for (let checked = 0; checked < this.#order.length;) {
       const member = this.#order[this.#probeIndex];
       if (member === undefined) {
         this.#beginRound(goneBeforeMs);

@@ -146,7 +146,7 @@ function* readExemplars(
   spend(exemplars.bytes);
   const list = Buffer.from(memory.subarray(exemplars.at, exemplars.at + exemplars.bytes));
   const found: IntakeExemplar[] = [];
-  for (let at = 0, count = 0; at < list.length; ) {
+  for (let at = 0, count = 0; at < list.length;) {
     const seriesId = list.subarray(at, at + 16);
     const [token, haNumber] = [
       list.readUInt32LE(at + Buffers.EXEMPLARS_TOKEN),

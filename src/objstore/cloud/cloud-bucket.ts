@@ -77,7 +77,7 @@ export class CloudBucket implements Bucket {
     const { sizeBytes, etag } = first;
     let offsetBytes = 0;
     let failures = 0;
-    for (let { body } = first; ; ) {
+    for (let { body } = first; ;) {
       try {
         for await (const piece of body as AsyncIterable<Uint8Array>) {
           offsetBytes += piece.length;

@@ -9,8 +9,7 @@ import { CloudBucket } from "./cloud-bucket.ts";
 import type { CloudDeps } from "./service.ts";
 
 export type CloudOptions =
-  | (AzureOptions & { readonly backend: "azure" })
-  | (GcsOptions & { readonly backend: "gcs" });
+  (AzureOptions & { readonly backend: "azure" }) | (GcsOptions & { readonly backend: "gcs" });
 
 const RETRIES: RetryOptions = { attemptsMax: 7, delayMinMs: 100, delayMaxMs: 10_000 };
 

@@ -16,7 +16,7 @@ export async function uploadResumably(
   const { sizeBytes } = source;
   const hash = createHash("md5");
   let hashedBytes = 0;
-  for (let stored: number | "done" = 0; stored !== "done"; ) {
+  for (let stored: number | "done" = 0; stored !== "done";) {
     const start: number = stored;
     const end = Math.min(start + PART_BYTES, sizeBytes);
     const body = await source.read(start, end - start, signal);

@@ -136,7 +136,7 @@ export class S3Bucket implements Bucket {
     const sizeBytes = first.ContentLength ?? 0;
     let offset = 0;
     let failures = 0;
-    for (let output = first; ; ) {
+    for (let output = first; ;) {
       try {
         for await (const piece of bodyOf(output)) {
           offset += piece.length;

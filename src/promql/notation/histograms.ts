@@ -141,7 +141,7 @@ function bound({ schema }: Histogram, index: number): number {
 /** The widest zero bucket, widened further until it cuts no filled bucket of a histogram that it changes. */
 function commonThreshold(all: readonly Histogram[]): number {
   let threshold = maxOf(all.map(({ zeroThreshold }) => zeroThreshold));
-  for (let before = -1; threshold > before; ) {
+  for (let before = -1; threshold > before;) {
     before = threshold;
     for (const one of all.filter(({ zeroThreshold }) => zeroThreshold < threshold)) {
       for (const [index, count] of [...bucketsOf(one, "positive"), ...bucketsOf(one, "negative")]) {

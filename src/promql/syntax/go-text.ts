@@ -10,7 +10,7 @@ export function unquote(literal: string): string | undefined {
   if (quote === "`") return body.includes("`") ? undefined : body;
   if (!body.includes("\\")) return body;
   const parts: Uint8Array[] = [];
-  for (let i = 0; i < body.length; ) {
+  for (let i = 0; i < body.length;) {
     if (body[i] !== "\\") {
       const next = body.indexOf("\\", i);
       const end = next < 0 ? body.length : next;
@@ -65,7 +65,7 @@ function readEscape(
 
 function decodeBytes(bytes: Buffer): string {
   let text = "";
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const first = bytes[at] ?? 0;
     const length = first < 0x80 ? 1 : first < 0xe0 ? 2 : first < 0xf0 ? 3 : 4;
     const part = bytes.subarray(at, at + length);

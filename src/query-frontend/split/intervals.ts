@@ -59,7 +59,7 @@ export function intervalFor(window: QueryWindow, configuredMs: number, spanMs: n
 /** One split per interval that contains a step. */
 export function splitWindow({ startMs, endMs, stepMs }: QueryWindow, intervalMs: number): Split[] {
   const splits: Split[] = [];
-  for (let fromMs = startMs; fromMs <= endMs; ) {
+  for (let fromMs = startMs; fromMs <= endMs;) {
     const interval = Math.floor(fromMs / intervalMs);
     const lastMs = Math.min(endMs, (interval + 1) * intervalMs - 1);
     const steps = Math.floor((lastMs - fromMs) / stepMs);

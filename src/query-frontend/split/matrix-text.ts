@@ -74,7 +74,7 @@ export function* readMatrix(json: Uint8Array): Work<MatrixText> {
     at = found + end.length;
     return [rest.subarray(start, at - LIST_END.length)];
   };
-  for (let stepStart = rest.length; isAt(rest, 0, SERIES_HEAD); ) {
+  for (let stepStart = rest.length; isAt(rest, 0, SERIES_HEAD);) {
     at = endOfMetric(rest);
     const metric = rest.toString("latin1", SERIES_HEAD.length, at);
     matrix.push({ metric, points: readList(FLOATS), histograms: readList(HISTOGRAMS) });
@@ -88,7 +88,7 @@ export function* readMatrix(json: Uint8Array): Work<MatrixText> {
 
 /** A label can end with `},`, but its closing quote is not followed by a key. */
 function endOfMetric(series: Buffer): number {
-  for (let at = SERIES_HEAD.length; ; ) {
+  for (let at = SERIES_HEAD.length; ;) {
     at = series.indexOf(METRIC_END, at) + 1;
     assert(at > 0, "a series has labels and points");
     if (isAt(series, at, FLOATS.head) || isAt(series, at, HISTOGRAMS.head)) return at;

@@ -141,7 +141,7 @@ export class RepairSource implements RepairPeer {
     }
     const starts = new Set<number>();
     let { reader } = head.scan;
-    for (let from = 0; from < head.scan.refEnd; ) {
+    for (let from = 0; from < head.scan.refEnd;) {
       for (const chunk of head.scan.chunkRanges(from, CHUNK_SCAN_SERIES)) {
         for (const at of rangeStarts(chunk.minTimeMs, chunk.maxTimeMs, rangeMs)) starts.add(at);
       }

@@ -76,7 +76,7 @@ function decodeStatistics(body: Buffer): LabelStatistics {
 
 function* parseCounts(list: Buffer): Work<number[] | undefined> {
   const counts: number[] = [];
-  for (let from = 0; from < list.length; ) {
+  for (let from = 0; from < list.length;) {
     const comma = list.indexOf(",", from + STEP_BYTES);
     const to = comma < 0 ? list.length : comma;
     const text = list.toString("latin1", from, to);

@@ -80,7 +80,9 @@ export function connect<Api>(
   return {
     ...(methods as Api),
     peer,
-    close: async () => void (await Promise.all([...connections].map((one) => one.close()))),
+    close: async () => {
+      await Promise.all([...connections].map((one) => one.close()));
+    },
     abandon: (error) => {
       for (const one of connections) one.abandon(error);
     },

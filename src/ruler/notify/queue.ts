@@ -12,12 +12,7 @@ export interface QueuedAlert {
 }
 
 export type DropReason =
-  | "queue-full"
-  | "expired"
-  | "rejected"
-  | "no-alertmanager"
-  | "no-memory"
-  | "shutdown";
+  "queue-full" | "expired" | "rejected" | "no-alertmanager" | "no-memory" | "shutdown";
 
 /** Characters of JSON. The queues of one tenant share their strings. */
 const QUEUE_SIZE_MAX = 32 << 20;

@@ -30,7 +30,7 @@ export function findGoLineEnd(text: string): Oddity | undefined {
  */
 export function withoutGoExtensions(given: string): string {
   let text = given;
-  for (let from = 0, rescanned = 0; rescanned < RESCAN_MAX; ) {
+  for (let from = 0, rescanned = 0; rescanned < RESCAN_MAX;) {
     const repair = nextRepair(text, from);
     if (repair === undefined) break;
     text = text.slice(0, repair.start) + repair.text + text.slice(repair.end);

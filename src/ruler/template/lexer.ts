@@ -111,7 +111,7 @@ class Lexer {
 
   #action(open: number): string | undefined {
     this.#tokens.push({ kind: "open", text: "{{", offset: open });
-    for (let parentheses = 0; ; ) {
+    for (let parentheses = 0; ;) {
       const offset = this.#at;
       if (this.#close()) {
         if (parentheses > 0) return "unclosed left paren";

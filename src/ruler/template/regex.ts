@@ -50,7 +50,7 @@ export function replaceAll(
   const matcher = regex.matcher(text);
   let result = "";
   let copied = 0;
-  for (let from = 0; from <= text.length && matcher.find(from); ) {
+  for (let from = 0; from <= text.length && matcher.find(from);) {
     const [start, end] = [matcher.start(), matcher.end()];
     result += text.slice(copied, start);
     // Go ignores an empty match directly after another match.

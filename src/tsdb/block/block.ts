@@ -290,7 +290,7 @@ export class Block implements SeriesSource {
     const batchSize = Math.ceil(
       batchShare * Math.min(seriesMax, chunksPerBatch(this.meta) / chunksPerSeries),
     );
-    for (let from = 0, size = batchSize; from < refs.length; ) {
+    for (let from = 0, size = batchSize; from < refs.length;) {
       let slice = refs.subarray(from, from + size);
       let entries = await this.#entries(slice, { minTimeMs, maxTimeMs });
       const bytesMax = batchShare * BYTES_PER_BATCH;

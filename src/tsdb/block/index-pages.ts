@@ -49,7 +49,7 @@ export class IndexPages {
   read(id: number, offset: number, length: number): Uint8Array | undefined {
     if (this.#pages === undefined || length > CACHED_READ_BYTES_MAX) return undefined;
     const bytes = new Uint8Array(length);
-    for (let done = 0; done < length; ) {
+    for (let done = 0; done < length;) {
       const page = this.#pages.get(`${id} ${Math.floor((offset + done) / PAGE_BYTES)}`);
       if (page === undefined) return undefined;
       const from = (offset + done) % PAGE_BYTES;

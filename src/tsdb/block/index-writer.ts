@@ -236,7 +236,7 @@ export class IndexWriter {
     await this.#flushIfLong();
     const refCount = sorted.counts.reduce((sum, count) => sum + count, 0);
     const atOnce = Math.max(POSTINGS_AT_ONCE, refCount / POSTINGS_PASSES_MAX);
-    for (let from = 0; from < sorted.pairs.length; ) {
+    for (let from = 0; from < sorted.pairs.length;) {
       let to = from;
       let total = 0;
       while (to < sorted.pairs.length && (to === from || total < atOnce)) {

@@ -30,7 +30,7 @@ export class ChunkPacker {
     const chunkOffsets = new Uint32Array(set.seriesCount + 1);
     for (let series = 0; series < set.seriesCount; series++) {
       const end = set.chunkOffsets[series + 1] as number;
-      for (let from = set.chunkOffsets[series] as number; from < end; ) {
+      for (let from = set.chunkOffsets[series] as number; from < end;) {
         const to = endOfRun(set, from, end);
         const packed = isFinal(set, from, to) ? undefined : this.#packRun(set, from, to);
         if (packed === undefined) copyChunks(output, set, from, to);
@@ -79,7 +79,7 @@ export class ChunkPacker {
 function needsPacking(set: EncodedSeriesSet): boolean {
   for (let series = 0; series < set.seriesCount; series++) {
     const end = set.chunkOffsets[series + 1] as number;
-    for (let from = set.chunkOffsets[series] as number; from < end; ) {
+    for (let from = set.chunkOffsets[series] as number; from < end;) {
       const to = endOfRun(set, from, end);
       if (!isFinal(set, from, to)) return true;
       from = to;

@@ -98,11 +98,11 @@ async function readStored(
   options: StoredReadOptions,
 ): Promise<ReadChunks> {
   const order = await performIfLong(ascending(refs), refs.length, options.budget);
-  for (let from = 0; from < order.length; ) {
+  for (let from = 0; from < order.length;) {
     const segment = Math.floor((refs[order[from] as number] as number) / SEGMENT_REFS);
     // The first ref of the next segment.
     let to = from + 1;
-    for (let high = order.length; to < high; ) {
+    for (let high = order.length; to < high;) {
       const middle = (to + high) >>> 1;
       if ((refs[order[middle] as number] as number) < (segment + 1) * SEGMENT_REFS) to = middle + 1;
       else high = middle;

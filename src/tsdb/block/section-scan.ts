@@ -31,7 +31,7 @@ export async function scanSection(
   let crc = crc32c(head.bytes.subarray(4));
   let seen = 0;
   let pieceBytes = PIECE_BYTES;
-  for (let at = section.begin; at < end; ) {
+  for (let at = section.begin; at < end;) {
     const piece = await source.read(at, Math.min(pieceBytes, end - at), signal);
     let done = 0;
     while (done < piece.length) {

@@ -10,7 +10,7 @@ import { chunkSampleCount } from "../block/chunk-writer.ts";
 export function countSamples(set: EncodedSeriesSet, series: number, kernel: ChunkKernel): number {
   const end = set.chunkOffsets[series + 1] as number;
   let count = 0;
-  for (let from = set.chunkOffsets[series] as number; from < end; ) {
+  for (let from = set.chunkOffsets[series] as number; from < end;) {
     let to = from + 1;
     let endMs = set.chunkMaxTimesMs[from] as number;
     for (; to < end && (set.chunkMinTimesMs[to] as number) <= endMs; to++) {

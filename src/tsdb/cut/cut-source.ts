@@ -95,7 +95,7 @@ export class CutSource implements SeriesSource {
     const { series, chunks, chunkOffsets } = this.#part;
     const { chunkByteLengths, labelOffsets } = this.#table;
     const bytesMax = Math.min(BATCH_BYTES, this.#part.batchBytes ?? Infinity);
-    for (let from = 0; from < series.length; ) {
+    for (let from = 0; from < series.length;) {
       let to = from;
       let sizeBytes = 0;
       while (to < series.length && to - from < BATCH_SERIES && sizeBytes < bytesMax) {

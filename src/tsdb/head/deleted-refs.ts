@@ -37,7 +37,7 @@ export function* deletedRefs(
   const whole = { minTimeMs: sinceMs, maxTimeMs: Number.MAX_SAFE_INTEGER };
   for (const { refs, ranges } of groups) {
     for (const range of remainingRanges(whole, joinedRanges(ranges))) {
-      for (let from = 0; from < refs.length; ) {
+      for (let from = 0; from < refs.length;) {
         const found = reader.sortKeys(refs.subarray(from, from + STEP_SERIES), range);
         from += found.done;
         surviving.add(found.refs);

@@ -244,12 +244,12 @@ export class Head {
    */
   *exportState(sliceBytes: number): Generator<Uint8Array> {
     if (this.#kernel.senderTimeMs !== Infinity) yield SenderTime.encode(this.#kernel.senderTimeMs);
-    for (let from: number | undefined = 0; from !== undefined; ) {
+    for (let from: number | undefined = 0; from !== undefined;) {
       const slice = this.#kernel.exportPairs(from, sliceBytes);
       from = slice.next;
       if (slice.entries.length > 0) yield slice.entries;
     }
-    for (let from: number | undefined = 0; from !== undefined; ) {
+    for (let from: number | undefined = 0; from !== undefined;) {
       const slice = this.#kernel.exportSeries(from, sliceBytes);
       from = slice.next;
       if (slice.entries.length > 0) yield slice.entries;
@@ -269,7 +269,7 @@ export class Head {
     const pieces = new CutPieces(this.#kernel);
     const { refEnd: end, usedBytes } = this.#kernel;
     let [isPartial, hasMarked] = [false, false];
-    for (let fromRef = 0; fromRef < end; ) {
+    for (let fromRef = 0; fromRef < end;) {
       if (this.#files.admit(0) !== undefined || this.#files.pendingBytes > CLOSING_BYTES)
         await this.#files.flush();
       const slice = this.#kernel.closingSlice(fromRef, Math.min(end - fromRef, CLOSE_SLICE_SERIES));
@@ -379,7 +379,7 @@ export class Head {
   async closeIdleChunks(beforeMs: number, pause: () => Promise<void>): Promise<number> {
     let closed = 0;
     const end = this.#kernel.refEnd;
-    for (let fromRef = 0; fromRef < end; ) {
+    for (let fromRef = 0; fromRef < end;) {
       if (this.#files.admit(0) !== undefined || this.#isNearlyFull) break;
       const slice = this.#kernel.closingSlice(fromRef, CLOSE_SLICE_SERIES);
       fromRef = slice.toRef;

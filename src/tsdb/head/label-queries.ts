@@ -145,7 +145,7 @@ function* firstRefs(
   range: TimeRange,
 ): Work<Uint32Array> {
   const first = new FirstTexts(limit);
-  for (let from = 0; from < refs.length; ) {
+  for (let from = 0; from < refs.length;) {
     const found = reader.sortKeys(refs.subarray(from, from + STEP_SERIES), range);
     from += found.done;
     yield* first.add(found, found.refs);
@@ -178,7 +178,7 @@ function* selectionOf(
   if (range === undefined) return refs && { refs, set: yield* RefSet.of(refs) };
   const all = refs ?? (yield* selectRefs(reader, []));
   const set = new RefSet(reader.refEnd);
-  for (let from = 0; from < all.length; ) {
+  for (let from = 0; from < all.length;) {
     const found = reader.sortKeys(all.subarray(from, from + STEP_SERIES), range);
     from += found.done;
     set.add(found.refs);

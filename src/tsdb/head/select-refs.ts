@@ -113,7 +113,7 @@ function isSmall({ pairCount, refCount }: Condition): boolean {
 
 /** Views of a pair's postings, a step's worth each. The list may change between two of them, so each is sought by its first ref. */
 function* postingsInSlices(reader: HeadReader, pairId: number): Generator<Uint32Array> {
-  for (let next = 0; ; ) {
+  for (let next = 0; ;) {
     const all = reader.postings(pairId);
     const from = below(all, next).length;
     const slice = all.subarray(from, from + STEP_REFS);

@@ -63,7 +63,7 @@ export class Quarantine {
     const source = await this.#files.open(from, "read");
     try {
       const block = new Uint8Array(Math.min(COPY_BYTES, sizeBytes - fromBytes));
-      for (let at = fromBytes; at < sizeBytes; ) {
+      for (let at = fromBytes; at < sizeBytes;) {
         const length = await source.read(block, at);
         if (length === 0) break;
         await target.write(block.subarray(0, length), targetAt + at - fromBytes);

@@ -89,7 +89,7 @@ function readValue(reader: ProtoReader, span: Span, depth: number): Value {
     throw reader.malformed(`an attribute value is nested more than ${VALUE_DEPTH_MAX} deep`);
   }
   let value: Value = { type: "empty", text: "" };
-  for (reader.enter(span); reader.hasMore; ) {
+  for (reader.enter(span); reader.hasMore;) {
     const tag = reader.int32();
     switch (tag) {
       case STRING_TAG:

@@ -127,7 +127,7 @@ export function readDataPoint(reader: ProtoReader, span: Span, kind: MetricKind)
   };
   let flags = 0;
   let exemplarParts = 0;
-  for (reader.enter(span); reader.hasMore; ) {
+  for (reader.enter(span); reader.hasMore;) {
     const tag = reader.int32();
     if (tag === layout.attributes * 8 + BYTES) point.attributes.push(readAttribute(reader));
     else if (tag === ((2 << 3) | FIXED64)) point.startMs = reader.nanosAsMs();

@@ -95,7 +95,7 @@ class Transcoder {
   /** True at the end of the input. */
   advance(bytes: number): boolean {
     const stack = this.#stack;
-    for (const until = this.#position + bytes; stack.length > 0; ) {
+    for (const until = this.#position + bytes; stack.length > 0;) {
       if (this.#position >= until) return false;
       const frame = stack[stack.length - 1] as Frame;
       const { message } = frame;

@@ -59,7 +59,7 @@ export function readResource(reader: ProtoReader, span: Span): Resource {
   const attributes: Attribute[] = [];
   let sizeBytes = 0;
   let scopesField = INSTRUMENTATION_LIBRARY_METRICS;
-  for (reader.enter(span); reader.hasMore; ) {
+  for (reader.enter(span); reader.hasMore;) {
     const tag = reader.int32();
     if (tag === ((1 << 3) | BYTES)) {
       reader.descend();
@@ -99,7 +99,7 @@ export function readScope(reader: ProtoReader, span: Span): Scope {
   const attributes: Attribute[] = [];
   let [name, version, schemaUrl] = [NO_BYTES, NO_BYTES, NO_BYTES];
   let sizeBytes = 0;
-  for (reader.enter(span); reader.hasMore; ) {
+  for (reader.enter(span); reader.hasMore;) {
     const tag = reader.int32();
     if (tag === ((3 << 3) | BYTES)) schemaUrl = reader.span();
     else if (tag === ((1 << 3) | BYTES)) {
@@ -154,7 +154,7 @@ const METRIC_FIELDS = fieldSet(1, 2, 3, 5, 7, 9, 10, 11);
 export function readMetric(reader: ProtoReader, span: Span): Metric {
   let [name, description, unit, data] = [NO_BYTES, NO_BYTES, NO_BYTES, NO_BYTES];
   let kind: MetricKind | undefined;
-  for (reader.enter(span); reader.hasMore; ) {
+  for (reader.enter(span); reader.hasMore;) {
     const tag = reader.int32();
     if (tag === ((1 << 3) | BYTES)) name = reader.span();
     else if (tag === ((2 << 3) | BYTES)) description = reader.span();
@@ -168,7 +168,7 @@ export function readMetric(reader: ProtoReader, span: Span): Metric {
   let isMonotonic = false;
   if (kind !== "gauge" && kind !== "summary") {
     temporality = 0;
-    for (reader.enter(data); reader.hasMore; ) {
+    for (reader.enter(data); reader.hasMore;) {
       const tag = reader.int32();
       if (tag === ((2 << 3) | VARINT)) temporality = reader.int32();
       else if (tag === ((3 << 3) | VARINT) && kind === "sum") isMonotonic = reader.uint64() !== 0;

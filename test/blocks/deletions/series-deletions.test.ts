@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import test from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { OpError } from "../../../src/base/errors.ts";
 import {
   changeDeletions,
@@ -50,12 +50,12 @@ test("a later version is told apart from damage", () => {
   assert.match(refusal(new TextEncoder().encode(text)), /version 2; this program reads version 1/);
 });
 
-test("no damaged byte goes unseen", () => {
+test("no damaged byte goes unseen", async () => {
   const bytes = encodeDeletions({
     ...LIST,
     deletions: [DELETION, { ...DELETION, selectors: ["down", "é"] }],
   });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.nat(bytes.length - 1), fc.integer({ min: 1, max: 255 }), (at, bits) => {
       const damaged = bytes.slice();
       damaged[at] = (damaged[at] as number) ^ bits;

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import test from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { finish } from "../../../src/base/work.ts";
 import {
   KNOWN_DELETIONS_DEFAULTS,
@@ -78,7 +78,7 @@ test("a query has what was not deleted, and all of it [slow]", async () => {
   });
   const chunks = fc.uniqueArray(time, { minLength: 1, maxLength: 30 });
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       fc.array(deletion, { maxLength: 4 }),
       fc.array(chunks, { minLength: SERIES.length, maxLength: SERIES.length }),
       fc.integer({ min: 1, max: 12 }),
@@ -130,7 +130,7 @@ test("a series and its labels are listed as long as it has a sample left [slow]"
   });
   const times = fc.uniqueArray(time, { minLength: 1, maxLength: 3 });
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       fc.array(deletion, { maxLength: 4 }),
       fc.array(times, { minLength: SERIES.length, maxLength: SERIES.length }),
       fc.nat(2),

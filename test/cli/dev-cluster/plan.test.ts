@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { parseDevCluster } from "../../../src/cli/dev-cluster/dev-cluster.ts";
 import {
   type ClusterPorts,
@@ -107,7 +107,7 @@ test("every shape gives flags that load, names and ports that are used once, and
     zones: fc.integer({ min: 0, max: 3 }),
   });
   await fc.assert(
-    fc.asyncProperty(anyShape, async (numbers) => {
+    fc.property(anyShape, async (numbers) => {
       const shape = { ...numbers, replicationFactor: undefined, dataDir: "/d", extraFlags: [] };
       const plan = planCluster(shape, portsFor(nodesOf(shape).length));
       const configs = await Promise.all(plan.map(configOf));

@@ -131,7 +131,7 @@ test("with --restart it is started again [slow]", async (context) => {
   await said.until(/^Ctrl-C stops the cluster/);
   await crash(plans[2]?.httpPort);
   await said.until(/^ingester-1 \(pid \d+\) exited with code 3; restarting it$/);
-  for (let isUp = false; !isUp; ) {
+  for (let isUp = false; !isUp;) {
     isUp = await fetch(`http://127.0.0.1:${plans[2]?.httpPort}/ready`).then(
       (answer) => answer.ok,
       () => false,

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import test from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { StructureCheck } from "../../../src/compactor/jobs/verify-block.ts";
 import { expectedDigests } from "../../../src/compactor/merge/expected-digests.ts";
 import { mergeBlocks } from "../../../src/compactor/merge/merge-blocks.ts";
@@ -97,7 +97,7 @@ test("property: blocks hold the union of the sources, each series in its shard, 
     { maxLength: 2 },
   );
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       sourceList,
       fc.integer({ min: 1, max: 3 }),
       deletions,

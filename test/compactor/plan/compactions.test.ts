@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import test from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import {
   type CompactionOptions,
   planCompactions,
@@ -106,13 +106,13 @@ test("blocks to split are dealt out to groups", () => {
   );
 });
 
-test("property: whatever blocks there are, doing the jobs comes to an end with one block for a group and day", () => {
+test("property: whatever blocks there are, doing the jobs comes to an end with one block for a group and day", async () => {
   const fixture = fc.record({
     start: fc.integer({ min: 0, max: 23 }),
     replica: fc.constantFrom("1", "2"),
     length: fc.constantFrom(1, 2),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.array(fixture, { maxLength: 40 }),
       fc.constantFrom(0, 2, 3),

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import {
   Cluster,
   type HaTimeouts,
@@ -52,8 +52,8 @@ class PlainModel {
   }
 }
 
-test("a cluster judges as the rules do when they are applied to all that happened", () => {
-  fc.assert(
+test("a cluster judges as the rules do when they are applied to all that happened", async () => {
+  await fc.assert(
     fc.property(fc.array(event, { maxLength: 40 }), (events) => {
       let nowMs = 1000;
       const model = new PlainModel();

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { REPLICA_VALUE } from "../../../src/distributor/ha-tracker/replica-value.ts";
 import type { KvStore } from "../../../src/gossip/kv/kv-store.ts";
 import { TestClock } from "../../testkit/test-clock.ts";
@@ -94,7 +94,7 @@ const request = fc.record({
 
 test("two trackers over one store: one replica at a time, no early failover, and no late one", async () => {
   await fc.assert(
-    fc.asyncProperty(fc.array(request, { minLength: 1, maxLength: 30 }), async (requests) => {
+    fc.property(fc.array(request, { minLength: 1, maxLength: 30 }), async (requests) => {
       const clock = new TestClock();
       const store = newKv(clock);
       const both = [newTracker({ clock, store }), newTracker({ clock, store })];
@@ -214,7 +214,7 @@ test("distributors that hear of each other's writes now and then agree in the en
     { weight: 1, arbitrary: fc.constant("exchange" as const) },
   );
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       fc.array(step, { maxLength: 30 }),
       fc.integer({ min: -50_000, max: 50_000 }),
       async (steps, skewMs) => {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import {
   type ElectedReplica,
   elect,
@@ -30,8 +30,8 @@ function join(...values: readonly Value[]): Value {
   return values.reduce((all, value) => REPLICA_VALUE.merge(all, value).result, undefined);
 }
 
-test("merging is commutative, associative and idempotent", () => {
-  fc.assert(
+test("merging is commutative, associative and idempotent", async () => {
+  await fc.assert(
     fc.property(anyValue, anyValue, anyValue, (a, b, c) => {
       assert.deepEqual(join(a, b), join(b, a));
       assert.deepEqual(join(join(a, b), c), join(a, join(b, c)));
@@ -45,8 +45,8 @@ test("merging is commutative, associative and idempotent", () => {
   );
 });
 
-test("the change has the effect of the whole", () => {
-  fc.assert(
+test("the change has the effect of the whole", async () => {
+  await fc.assert(
     fc.property(anyValue, anyValue, anyValue, (mine, incoming, others) => {
       const { result, change } = REPLICA_VALUE.merge(mine, incoming);
       assert.deepEqual(join(mine, change), result);
@@ -79,8 +79,8 @@ test("the same election: the one received later; others: the one elected later, 
   wins({ receivedAtMs: 11 }, { deletedAtMs: 20 });
 });
 
-test("what a distributor writes is later than what it knows, whatever its clock says", () => {
-  fc.assert(
+test("what a distributor writes is later than what it knows, whatever its clock says", async () => {
+  await fc.assert(
     fc.property(anyReplica, fc.constantFrom("a", "b"), fc.nat(9), (known, replica, nowMs) => {
       const elected = elect(known, replica, nowMs);
       assert.deepEqual(join(known, elected), elected);
@@ -130,7 +130,7 @@ test("golden bytes", () => {
   assert.deepEqual(REPLICA_VALUE.decode(bytes), value);
 });
 
-test("all values come back as they went", () => {
+test("all values come back as they went", async () => {
   const time = fc.integer({ min: 0, max: 2 ** 52 });
   const value = fc.record(
     {
@@ -142,25 +142,25 @@ test("all values come back as they went", () => {
     },
     { noNullPrototype: true },
   );
-  fc.assert(
+  await fc.assert(
     fc.property(value, (one) => {
       assert.deepEqual(REPLICA_VALUE.decode(REPLICA_VALUE.encode(one)), one);
     }),
   );
 });
 
-test("any other bytes are refused with an error of the protocol", () => {
+test("any other bytes are refused with an error of the protocol", async () => {
   const good = REPLICA_VALUE.encode(elect(undefined, "prometheus-1", 1_700_000_000_000));
   const refused = (bytes: Uint8Array): void => {
     assert.throws(() => REPLICA_VALUE.decode(bytes), ProtocolError);
   };
   for (let length = 0; length < good.length; length++) refused(good.subarray(0, length));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.nat(good.length - 1), fc.integer({ min: 1, max: 255 }), (at, flip) => {
       refused(good.map((byte, index) => (index === at ? byte ^ flip : byte)));
     }),
   );
-  fc.assert(fc.property(fc.uint8Array({ maxLength: 60 }), refused));
+  await fc.assert(fc.property(fc.uint8Array({ maxLength: 60 }), refused));
   const version = Uint8Array.from(good);
   version[4] = 2;
   assert.throws(() => REPLICA_VALUE.decode(version), /version 2 .* is not known/);

@@ -13,7 +13,9 @@ for (const [name, compress] of [
 ] as const) {
   const run = async (body: Buffer, bytesMax: number) => {
     let pauses = 0;
-    const pause = async (): Promise<void> => void pauses++;
+    const pause = async (): Promise<void> => {
+      pauses++;
+    };
     const plain = await decompress(body, name, { bytesMax, sliceBytes: SLICE_BYTES, pause });
     return { plain, hasPaused: pauses > 0 };
   };

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { advance, type StreamState } from "../../../src/distributor/otlp/deltas/stream.ts";
 import {
   add,
@@ -29,12 +29,12 @@ function distribution(fields: Partial<Total["distribution"]>): Total {
   return { value: 1, distribution: { ...sumTotal(0).distribution, ...fields } };
 }
 
-test("in any order, with retries, failures and changes of bounds, each delta counts once and no sample changes", () => {
+test("in any order, with retries, failures and changes of bounds, each delta counts once and no sample changes", async () => {
   const attempt = fc.record({
     steps: fc.array(fc.nat(11), { minLength: 1, maxLength: 3 }),
     outcome: fc.constantFrom("stored", "lost", "stored without a response"),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.array(attempt, { maxLength: 30, size: "max" }),
       fc.array(fc.nat(1)),
@@ -101,7 +101,7 @@ test("a stream remembers at most 1,024 points, however recent", () => {
   assert.deepEqual([state.fingerprints.length, state.total?.value], [1024, 1100]);
 });
 
-test("exponential histograms of any scales add up to at most 160 buckets, and the scale never rises", () => {
+test("exponential histograms of any scales add up to at most 160 buckets, and the scale never rises", async () => {
   const indexOf = (value: number, scale: number): number =>
     Math.ceil(Math.log2(value) * 2 ** scale) - 1;
   const observation = fc.record({
@@ -109,7 +109,7 @@ test("exponential histograms of any scales add up to at most 160 buckets, and th
     scale: fc.integer({ min: -4, max: 20 }),
     isZero: fc.boolean(),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(observation, { minLength: 1 }), (observations) => {
       let total = zeroFor(distribution({}));
       const values: number[] = [];

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import {
   type Attributes,
   attributes,
@@ -142,9 +142,9 @@ test("target_info goes from the earliest to the latest point, but not across hou
   assert.deepEqual(targetRows([T, 1, T + 400_000, 2 * T]), [[1], steps, [2 * T]]);
 });
 
-test("every point has a target_info within half the lookback before it [slow]", () => {
+test("every point has a target_info within half the lookback before it [slow]", async () => {
   const times = fc.array(fc.integer({ min: T, max: T + 36_000_000 }), { minLength: 1 });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(times, { minLength: 1, maxLength: 3 }), (resources) => {
       const targets = targetRows(...resources).flat();
       assert.deepEqual(
@@ -294,12 +294,12 @@ function bucketsOf(
   );
 }
 
-test("each observation of an exponential histogram stays in the bucket that holds its value", () => {
+test("each observation of an exponential histogram stays in the bucket that holds its value", async () => {
   const side = fc.record({
     offset: fc.integer({ min: -2000, max: 2000 }),
     bucketCounts: fc.array(fc.constantFrom(0, 0, 0, 1, 7, 2 ** 40), { maxLength: 40, size: "max" }),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.integer({ min: -4, max: 20 }), side, side, (scale, positive, negative) => {
       const point = { scale, positive, negative, count: 5, sum: 2, zeroCount: 3 };
       const [got] = runMetrics([of("exponentialHistogram", point)]).histograms;

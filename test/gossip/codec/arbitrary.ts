@@ -1,6 +1,6 @@
 /** Messages and settings at random, and the ways in which bytes go wrong. */
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { SeededRandom } from "../../../src/base/random.ts";
 import { Keyring } from "../../../src/gossip/codec/keyring.ts";
 import type { Message } from "../../../src/gossip/codec/messages.ts";

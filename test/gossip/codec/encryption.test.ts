@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { createCipheriv, createDecipheriv } from "node:crypto";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { SeededRandom } from "../../../src/base/random.ts";
 import {
   decrypt,
@@ -27,8 +27,8 @@ function padded(plain: Uint8Array): Uint8Array {
   return Uint8Array.from([...plain, ...new Array<number>(more).fill(more)]);
 }
 
-test("what we encrypt is version, nonce, AES-GCM and tag, as node:crypto reads it", () => {
-  fc.assert(
+test("what we encrypt is version, nonce, AES-GCM and tag, as node:crypto reads it", async () => {
+  await fc.assert(
     fc.property(bytes(100), version, aesKey, bytes(30), (plain, which, key, authenticated) => {
       const sealed = encrypt(plain, { version: which, key, authenticated, random });
       assert.equal(sealed.length, encryptedSizeBytes(which, plain.length));
@@ -42,8 +42,8 @@ test("what we encrypt is version, nonce, AES-GCM and tag, as node:crypto reads i
   );
 });
 
-test("what node:crypto encrypts is read, with any key of the ring", () => {
-  fc.assert(
+test("what node:crypto encrypts is read, with any key of the ring", async () => {
+  await fc.assert(
     fc.property(
       bytes(100),
       version,
@@ -69,8 +69,8 @@ test("what node:crypto encrypts is read, with any key of the ring", () => {
 });
 
 /** The protocol does not authenticate the version, the first byte: all else. */
-test("one changed bit after the version, another label or another key: refused", () => {
-  fc.assert(
+test("one changed bit after the version, another label or another key: refused", async () => {
+  await fc.assert(
     fc.property(bytes(40), version, aesKey, aesKey, fc.nat(), (plain, which, key, other, at) => {
       const authenticated = Buffer.from("label");
       const sealed = encrypt(plain, { version: which, key, authenticated, random });
@@ -95,11 +95,11 @@ test("one changed bit after the version, another label or another key: refused",
   );
 });
 
-test("damage and garbage are refused, padding that lies too", () => {
+test("damage and garbage are refused, padding that lies too", async () => {
   const key = new Uint8Array(16).fill(1);
   const ring = new Keyring(key);
   const authenticated = new Uint8Array();
-  fc.assert(
+  await fc.assert(
     fc.property(bytes(100), version, damage, (plain, which, spoil) => {
       const sealed = encrypt(plain, { version: which, key, authenticated, random });
       const spoilt = Uint8Array.from(spoil(sealed));

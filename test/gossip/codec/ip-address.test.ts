@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { isIP } from "node:net";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { hostFromBytes, tryHostToBytes } from "../../../src/gossip/codec/ip-address.ts";
 import { refusal } from "./arbitrary.ts";
 
@@ -11,8 +11,8 @@ const ipv6 = fc
   .array(fc.oneof(fc.constant(0), fc.nat({ max: 0xffff })), { minLength: 8, maxLength: 8 })
   .map((groups) => Uint8Array.from(groups.flatMap((group) => [group >> 8, group & 255])));
 
-test("bytes → text → bytes, and the text is the one that the URL parser makes", () => {
-  fc.assert(
+test("bytes → text → bytes, and the text is the one that the URL parser makes", async () => {
+  await fc.assert(
     fc.property(fc.oneof(ipv4, ipv6), (bytes) => {
       const text = hostFromBytes(bytes);
       assert.notEqual(isIP(text), 0, text);
@@ -25,8 +25,8 @@ test("bytes → text → bytes, and the text is the one that the URL parser make
   );
 });
 
-test("a long form of an address is the same address", () => {
-  fc.assert(
+test("a long form of an address is the same address", async () => {
+  await fc.assert(
     fc.property(ipv6, (bytes) => {
       const groups = Array.from({ length: 8 }, (_, index) =>
         Buffer.from(bytes)
@@ -44,13 +44,13 @@ test("a long form of an address is the same address", () => {
   assert.equal(tryHostToBytes("64:ff9b::1.2.3.4")?.length, 16);
 });
 
-test("what Node does not take for an address we do not either [slow]", () => {
+test("what Node does not take for an address we do not either [slow]", async () => {
   const nearly = fc
     .array(fc.constantFrom("0", "1", "25", "256", "f", "::", ":", ".", "ffff", "g", " ", "%lo"), {
       maxLength: 12,
     })
     .map((parts) => parts.join(""));
-  fc.assert(
+  await fc.assert(
     fc.property(nearly, (text) => {
       // Node takes a zone, which means nothing on another machine; we take zeros in front, as the inet functions of old do.
       if (text.includes("%") || /(^|\.)0\d/.test(text)) return;

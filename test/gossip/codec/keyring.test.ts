@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { Keyring } from "../../../src/gossip/codec/keyring.ts";
 import { decodePacket, encodePacket } from "../../../src/gossip/codec/packet.ts";
 import type { Security } from "../../../src/gossip/codec/security.ts";
@@ -17,8 +17,8 @@ function understands(to: Security, packet: Uint8Array): boolean {
   return refusal(() => decodePacket(packet, to)) === "none";
 }
 
-test("a key is rotated without a gap: at each step of any order, everybody understands everybody [slow]", () => {
-  fc.assert(
+test("a key is rotated without a gap: at each step of any order, everybody understands everybody [slow]", async () => {
+  await fc.assert(
     fc.property(fc.array(fc.nat({ max: 3 }), { minLength: 12, maxLength: 12 }), (order) => {
       const rings = [0, 1, 2, 3].map(() => new Keyring(OLD));
       const nodes = rings.map((keyring) => newSecurity({ keyring }));

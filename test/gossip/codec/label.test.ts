@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { checkLabel, labelHeader, splitLabel } from "../../../src/gossip/codec/label.ts";
 import { bytes, decodesOrRefuses, refusal } from "./arbitrary.ts";
 
@@ -8,8 +8,8 @@ const label = fc
   .string({ unit: "grapheme", minLength: 1, maxLength: 60 })
   .filter((text) => Buffer.byteLength(text) <= 255);
 
-test("a label is taken off again, and what follows it stays as it is", () => {
-  fc.assert(
+test("a label is taken off again, and what follows it stays as it is", async () => {
+  await fc.assert(
     fc.property(label, bytes(50), (text, body) => {
       const found = splitLabel(Uint8Array.from([...labelHeader(text), ...body]));
       assert.deepEqual(found, { label: text, rest: body });
@@ -26,7 +26,7 @@ test("without a label there is no header, and every first byte but 244 is the me
   }
 });
 
-test("what is no label is refused, cut off it is incomplete", () => {
+test("what is no label is refused, cut off it is incomplete", async () => {
   assert.throws(() => labelHeader("x".repeat(256)), RangeError);
   const whole = labelHeader("prod");
   for (let size = 0; size < whole.length; size++) {
@@ -43,7 +43,7 @@ test("what is no label is refused, cut off it is incomplete", () => {
     refusal(() => splitLabel(Uint8Array.of(244, 1, 0xff))),
     "malformed",
   );
-  fc.assert(fc.property(bytes(10), (rest) => void decodesOrRefuses(() => splitLabel(rest))));
+  await fc.assert(fc.property(bytes(10), (rest) => void decodesOrRefuses(() => splitLabel(rest))));
 });
 
 test("whose label is taken", () => {

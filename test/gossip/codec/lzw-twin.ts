@@ -77,7 +77,7 @@ export function twinDecompress(input: Uint8Array, sizeMax: number): Uint8Array |
   let next = END;
   let width = 9;
   let previous: readonly number[] | undefined;
-  for (let at = 0; ; ) {
+  for (let at = 0; ;) {
     const read = bits.slice(at, at + width);
     if (read.length < width) return undefined;
     at += width;

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { SeededRandom } from "../../../src/base/random.ts";
 import { compressMessage, decompressMessage } from "../../../src/gossip/codec/compression.ts";
 import { lzwCompress, lzwDecompress } from "../../../src/gossip/codec/lzw.ts";
@@ -25,22 +25,22 @@ function long(seed: number, different: number): Uint8Array {
   return Uint8Array.from({ length: 30_000 }, () => random.uint32() % different);
 }
 
-test("compresses to the very bytes of the twin, and back [slow]", () => {
+test("compresses to the very bytes of the twin, and back [slow]", async () => {
   const check = (plain: Uint8Array): void => {
     const packed = lzwCompress(plain);
     assert.deepEqual(packed, twinCompress(plain));
     assert.deepEqual(lzwDecompress(packed, plain.length), plain);
   };
-  fc.assert(fc.property(input, check));
+  await fc.assert(fc.property(input, check));
   for (const different of [2, 20, 256]) check(long(different, different));
 });
 
-test("any bits mean the same to the twin: text, garbage, or too much [slow]", () => {
+test("any bits mean the same to the twin: text, garbage, or too much [slow]", async () => {
   const check = (packed: Uint8Array, sizeMax: number): void => {
     const found = decodesOrRefuses(() => lzwDecompress(packed, sizeMax));
     assert.deepEqual(found, twinDecompress(packed, sizeMax));
   };
-  fc.assert(
+  await fc.assert(
     fc.property(fc.oneof(bytes(60), input.map(lzwCompress)), damage, (packed, spoil) =>
       check(spoil(packed), 3000),
     ),
@@ -86,10 +86,10 @@ test("a bomb is refused at its limit, and takes no more memory than that [slow]"
   assert.ok(process.memoryUsage().arrayBuffers - before < 4 * SIZE_MAX);
 });
 
-test("the compress message: there and back; another algorithm, damage and bombs are refused", () => {
+test("the compress message: there and back; another algorithm, damage and bombs are refused", async () => {
   const unpacked = (message: Uint8Array, sizeMax = SIZE_MAX): Uint8Array =>
     decompressMessage(new PacketReader(message, 1), sizeMax);
-  fc.assert(
+  await fc.assert(
     fc.property(input, damage, (plain, spoil) => {
       const message = compressMessage(plain);
       assert.deepEqual(unpacked(message), plain);

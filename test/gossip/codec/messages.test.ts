@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { ByteWriter } from "../../../src/base/byte-writer.ts";
 import { decodeMessage, encodeMessage, type Message } from "../../../src/gossip/codec/messages.ts";
 import { readNodeState, writeNodeState } from "../../../src/gossip/codec/node-state.ts";
@@ -11,12 +11,14 @@ function decoded(bytes: Uint8Array): Message {
   return decodeMessage(bytes[0] ?? 255, bytes.subarray(1));
 }
 
-test("every message survives the way", () => {
-  fc.assert(fc.property(message, (said) => assert.deepEqual(decoded(encodeMessage(said)), said)));
+test("every message survives the way", async () => {
+  await fc.assert(
+    fc.property(message, (said) => assert.deepEqual(decoded(encodeMessage(said)), said)),
+  );
 });
 
-test("every prefix of a message is incomplete, except of a user message, which has no end", () => {
-  fc.assert(
+test("every prefix of a message is incomplete, except of a user message, which has no end", async () => {
+  await fc.assert(
     fc.property(message, (said) => {
       if (said.type === "user") return;
       const whole = encodeMessage(said);
@@ -31,8 +33,8 @@ test("every prefix of a message is incomplete, except of a user message, which h
   );
 });
 
-test("a damaged message is another one or a protocol error [slow]", () => {
-  fc.assert(
+test("a damaged message is another one or a protocol error [slow]", async () => {
+  await fc.assert(
     fc.property(message, damage, (said, spoil) => {
       decodesOrRefuses(() => decoded(spoil(encodeMessage(said))));
     }),
@@ -40,8 +42,8 @@ test("a damaged message is another one or a protocol error [slow]", () => {
   );
 });
 
-test("what a message keeps is its own: the packet's buffer may be reused", () => {
-  fc.assert(
+test("what a message keeps is its own: the packet's buffer may be reused", async () => {
+  await fc.assert(
     fc.property(message, (said) => {
       // Buffers too, as sockets give them: their `slice` does not copy.
       for (const bytes of [encodeMessage(said).slice(), Buffer.from(encodeMessage(said))]) {
@@ -64,8 +66,8 @@ test("types that do not belong into a packet are refused", () => {
   }
 });
 
-test("node states survive the way; a status that nobody knows is refused", () => {
-  fc.assert(
+test("node states survive the way; a status that nobody knows is refused", async () => {
+  await fc.assert(
     fc.property(streamMessage, (said) => {
       if (said.type !== "push-pull") return;
       for (const node of said.nodes) {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { ByteWriter } from "../../../src/base/byte-writer.ts";
 import {
   type FieldValue,
@@ -96,8 +96,8 @@ const anyValue: fc.Arbitrary<readonly number[]> = fc.letrec<{ value: readonly nu
   }),
 ).value;
 
-test("what is written is read, to its last byte", () => {
-  fc.assert(
+test("what is written is read, to its last byte", async () => {
+  await fc.assert(
     fc.property(fields, ({ number, flag, text: words, bytes: body }) => {
       const encoded = written([
         ["Bytes", body],
@@ -110,8 +110,8 @@ test("what is written is read, to its last byte", () => {
   );
 });
 
-test("fields of the future are passed over, whatever they hold", () => {
-  fc.assert(
+test("fields of the future are passed over, whatever they hold", async () => {
+  await fc.assert(
     fc.property(anyValue, anyValue, (first, last) => {
       const key = (name: string): number[] => [0xa0 | name.length, ...Buffer.from(name)];
       const encoded = Uint8Array.from([
@@ -209,8 +209,8 @@ test("numbers out of range, lengths that lie and depth without end are refused",
   );
 });
 
-test("any bytes are a struct or a protocol error", () => {
-  fc.assert(
+test("any bytes are a struct or a protocol error", async () => {
+  await fc.assert(
     fc.property(bytes(60), fc.boolean(), (garbage, asStruct) => {
       const input = asStruct ? Uint8Array.of(0x81, ...garbage) : garbage;
       decodesOrRefuses(() => read(input));

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { concatBytes } from "../../../src/base/concat-bytes.ts";
 
 import { makeCompounds, splitCompound } from "../../../src/gossip/codec/compound.ts";
@@ -30,8 +30,8 @@ function onlyPayload(parts: readonly Uint8Array[]): Uint8Array {
   return payload;
 }
 
-test("messages survive the way through every combination of layers", () => {
-  fc.assert(
+test("messages survive the way through every combination of layers", async () => {
+  await fc.assert(
     fc.property(messages, options, security, (said, how, agreed) => {
       const packet = encodePacket(onlyPayload(said.map(encodeMessage)), how, agreed);
       const { messages: heard, malformed } = decodePacket(packet, agreed);
@@ -41,8 +41,8 @@ test("messages survive the way through every combination of layers", () => {
   );
 });
 
-test("a packet never grows by more than its sender reckons with", () => {
-  fc.assert(
+test("a packet never grows by more than its sender reckons with", async () => {
+  await fc.assert(
     fc.property(bytes(600), security, (payload, agreed) => {
       const packet = encodePacket(payload, { withCrc: true, compress: true }, agreed);
       assert.ok(packet.length <= payload.length + 5 + agreed.overheadBytes);
@@ -50,8 +50,8 @@ test("a packet never grows by more than its sender reckons with", () => {
   );
 });
 
-test("damage gives other messages or a protocol error; under a key, just the latter [slow]", () => {
-  fc.assert(
+test("damage gives other messages or a protocol error; under a key, just the latter [slow]", async () => {
+  await fc.assert(
     fc.property(messages, options, security, damage, (said, how, agreed, spoil) => {
       const packet = encodePacket(onlyPayload(said.map(encodeMessage)), how, agreed);
       const spoilt = spoil(packet);
@@ -65,8 +65,8 @@ test("damage gives other messages or a protocol error; under a key, just the lat
   );
 });
 
-test("one changed bit under a checksum is found", () => {
-  fc.assert(
+test("one changed bit under a checksum is found", async () => {
+  await fc.assert(
     fc.property(messages, fc.boolean(), fc.nat(), (said, compress, at) => {
       const packet = encodePacket(
         onlyPayload(said.map(encodeMessage)),
@@ -84,9 +84,9 @@ test("one changed bit under a checksum is found", () => {
   );
 });
 
-test("garbage is refused or means something, with and without a key [slow]", () => {
+test("garbage is refused or means something, with and without a key [slow]", async () => {
   const keyed = newSecurity({ keyring: new Keyring(new Uint8Array(16)) });
-  fc.assert(
+  await fc.assert(
     fc.property(bytes(200), fc.nat({ max: 13 }), (garbage, type) => {
       decodesOrRefuses(() => decodePacket(garbage, PLAIN));
       decodesOrRefuses(() => decodePacket(Uint8Array.of(type, ...garbage), PLAIN));
@@ -99,9 +99,9 @@ test("garbage is refused or means something, with and without a key [slow]", () 
   );
 });
 
-test("a compound is split into what it was made of; one that was cut gives its whole messages", () => {
+test("a compound is split into what it was made of; one that was cut gives its whole messages", async () => {
   const parts = fc.array(bytes(40), { minLength: 2, maxLength: 600 });
-  fc.assert(
+  await fc.assert(
     fc.property(parts, (whole) => {
       for (const [index, payload] of makeCompounds(whole).entries()) {
         const group = whole.slice(255 * index, 255 * (index + 1));
@@ -115,7 +115,7 @@ test("a compound is split into what it was made of; one that was cut gives its w
       assert.equal(makeCompounds(whole).length, Math.ceil(whole.length / 255));
     }),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(bytes(20), { minLength: 2, maxLength: 20 }), fc.nat(), (whole, cut) => {
       const payload = onlyPayload(whole);
       const header = 2 + 2 * whole.length;
@@ -131,8 +131,8 @@ test("a compound is split into what it was made of; one that was cut gives its w
   );
 });
 
-test("one bad message of a compound costs only itself", () => {
-  fc.assert(
+test("one bad message of a compound costs only itself", async () => {
+  await fc.assert(
     fc.property(messages, messages, (before, after) => {
       const parts = [...before, ...after].map(encodeMessage);
       parts.splice(before.length, 0, Uint8Array.of(99, 1, 2));

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { concatBytes } from "../../../src/base/concat-bytes.ts";
 
 import { compressMessage } from "../../../src/gossip/codec/compression.ts";
@@ -49,8 +49,8 @@ const sizes = fc.array(fc.oneof(fc.constant(1), fc.integer({ min: 1, max: 500 })
   maxLength: 5,
 });
 
-test("a message survives the way, in pieces of any size, and is there with its last byte [slow]", () => {
-  fc.assert(
+test("a message survives the way, in pieces of any size, and is there with its last byte [slow]", async () => {
+  await fc.assert(
     fc.property(streamMessage, fc.boolean(), security, sizes, (said, compress, agreed, pieces) => {
       const whole = opening(said, compress, agreed);
       assert.deepEqual(read(whole, agreed, pieces), {
@@ -70,8 +70,8 @@ function usedBy(whole: Uint8Array, pieces: readonly number[]): number {
   return Math.min(at, whole.length);
 }
 
-test("an answer has no label, but it is authenticated by it", () => {
-  fc.assert(
+test("an answer has no label, but it is authenticated by it", async () => {
+  await fc.assert(
     fc.property(streamMessage, fc.boolean(), security, (said, compress, agreed) => {
       const answer = encodeStreamMessage(said, { compress }, agreed);
       const decoder = new StreamDecoder(agreed, { expectsLabel: false });
@@ -80,8 +80,8 @@ test("an answer has no label, but it is authenticated by it", () => {
   );
 });
 
-test("what follows a message does not matter", () => {
-  fc.assert(
+test("what follows a message does not matter", async () => {
+  await fc.assert(
     fc.property(streamMessage, bytes(30), (said, more) => {
       const whole = opening(said, false, KEYED);
       assert.deepEqual(read(Uint8Array.from([...whole, ...more]), KEYED)?.message, said);
@@ -89,8 +89,8 @@ test("what follows a message does not matter", () => {
   );
 });
 
-test("damage gives another message, waiting, or a protocol error [slow]", () => {
-  fc.assert(
+test("damage gives another message, waiting, or a protocol error [slow]", async () => {
+  await fc.assert(
     fc.property(
       streamMessage,
       fc.boolean(),
@@ -105,8 +105,8 @@ test("damage gives another message, waiting, or a protocol error [slow]", () => 
   );
 });
 
-test("garbage gives a message, waiting, or a protocol error; with a key, never a message [slow]", () => {
-  fc.assert(
+test("garbage gives a message, waiting, or a protocol error; with a key, never a message [slow]", async () => {
+  await fc.assert(
     fc.property(bytes(200), fc.constantFrom(0, 2, 6, 8, 9, 10, 13, 244), (garbage, type) => {
       const typed = Uint8Array.of(type, ...garbage);
       decodesOrRefuses(() => read(garbage, PLAIN));

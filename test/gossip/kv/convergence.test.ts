@@ -1,7 +1,7 @@
 /** What the store promises, whatever the network does: property tests against the plain rule that the newest write wins. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { Registry } from "prom-client";
 import { KvStore } from "../../../src/gossip/kv/kv-store.ts";
 import { newKvMetrics } from "../../../src/gossip/kv/metrics.ts";
@@ -57,9 +57,9 @@ const written = fc.record(
 );
 const writes = fc.array(fc.tuple(fc.constantFrom(...NAMES), written), { maxLength: 12 });
 
-test("what is passed on is just what was new [slow]", () => {
+test("what is passed on is just what was new [slow]", async () => {
   const ageless = { tombstoneAgeMs: Number.MAX_SAFE_INTEGER };
-  fc.assert(
+  await fc.assert(
     fc.property(writes, writes, (known, incoming) => {
       const clock = new TestClock();
       const [kv, sender] = [newStore(clock, ageless), newStore(clock, ageless)];
@@ -87,7 +87,7 @@ function isSame(left: Written | undefined, right: Written): boolean {
 test("within the age of tombstones, no old message in any order brings back what was removed; after it, no old tombstone is news", async () => {
   const ageMs = 60_000;
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       fc.array(fc.nat(), { minLength: 5, maxLength: 30 }),
       fc.nat({ max: ageMs }),
       async (order, waitMs) => {
@@ -155,7 +155,7 @@ const life: fc.Arbitrary<Life> = fc.record({
 });
 
 test("after loss and partitions all nodes hold the newest of all writes [slow]", async () => {
-  await fc.assert(fc.asyncProperty(life, live), { numRuns: 8 });
+  await fc.assert(fc.property(life, live), { numRuns: 8 });
 });
 
 async function live({ seed, lossRate, partitions, writes: planned }: Life): Promise<void> {

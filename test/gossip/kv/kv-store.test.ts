@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { Registry } from "prom-client";
 import { KvStore } from "../../../src/gossip/kv/kv-store.ts";
 import { newKvMetrics } from "../../../src/gossip/kv/metrics.ts";
@@ -198,12 +198,12 @@ test("limits: keys from others, history, unknown types", async () => {
   assert.deepEqual(kv.history, []);
 });
 
-test("garbage, whole or in part, never throws and never makes keys that no pair has", () => {
+test("garbage, whole or in part, never throws and never makes keys that no pair has", async () => {
   const { kv } = newStore();
   const good = encodePairs([
     { key: "ring", type: LAST_WRITE_MAP.id, value: LAST_WRITE_MAP.encode(new Map()) },
   ]);
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.uint8Array({ maxLength: 100 }),
       fc.nat(good.length - 1),
@@ -226,8 +226,8 @@ const writes = fc.array(
   fc.tuple(fc.nat(2), fc.constantFrom("k", "l"), fc.constantFrom("a", "b", "c"), written),
 );
 
-test("stores that exchange what they have agree, whatever was written where and in what order it was told", () => {
-  fc.assert(
+test("stores that exchange what they have agree, whatever was written where and in what order it was told", async () => {
+  await fc.assert(
     fc.property(writes, fc.array(fc.tuple(fc.nat(2), fc.nat(2))), (all, exchanges) => {
       const stores = [newStore().kv, newStore().kv, newStore().kv];
       const at = (index: number): KvStore => stores[index] as KvStore;

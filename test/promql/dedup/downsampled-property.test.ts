@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import test from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { TimeRange } from "../../../src/base/time-range.ts";
 import type { AnySample } from "../../testkit/encoded-series.ts";
 import { histogram } from "../../testkit/histograms.ts";
@@ -137,7 +137,7 @@ function checkIncreases(pair: Pair, row: Row): void {
 }
 
 test("each hour of a pair has the growth of that hour, whichever replica is away [slow]", async () => {
-  const property = fc.asyncProperty(anyPair(anyTurns), fc.boolean(), async (drawn, isApart) => {
+  const property = fc.property(anyPair(anyTurns), fc.boolean(), async (drawn, isApart) => {
     // Replicas need not count from the same value.
     const [first, second] = drawn.replicas as [Replica, Replica];
     const replicas = [first, { ...second, offset: 1e6 }];
@@ -150,7 +150,7 @@ test("each hour of a pair has the growth of that hour, whichever replica is away
 });
 
 test("with any holes, a pair counts no more than the counter grew and no less than either replica [slow]", async () => {
-  const property = fc.asyncProperty(anyPair(anyHoles), async (pair) => {
+  const property = fc.property(anyPair(anyHoles), async (pair) => {
     const ask = await stored(pair);
     const total = async (only?: number): Promise<number> =>
       (await ask("increase(m[11h])", 10 * HOUR, only))[1]!;
@@ -163,7 +163,7 @@ test("with any holes, a pair counts no more than the counter grew and no less th
 });
 
 test("the rate of a pair is as steady as that of a complete replica, also where ranges cut windows [slow]", async () => {
-  const property = fc.asyncProperty(anyPair(anyTurns), async (drawn) => {
+  const property = fc.property(anyPair(anyTurns), async (drawn) => {
     const pair = { ...drawn, burstMs: Infinity, resetMs: Infinity };
     const row = await (await stored(pair))("rate(m[10m])", 7 * MINUTE);
     assert.equal(row.length, 86);
@@ -186,7 +186,7 @@ test("the rate of a pair is as steady as that of a complete replica, also where 
 });
 
 test("without spans, a complete replica makes up for the holes of the other [slow]", async () => {
-  const property = fc.asyncProperty(anyPair(anyHoles), fc.nat(1), async (drawn, complete) => {
+  const property = fc.property(anyPair(anyHoles), fc.nat(1), async (drawn, complete) => {
     const replicas = drawn.replicas.map((one, i) => (i === complete ? { ...one, holes: [] } : one));
     const pair = {
       ...drawn,
@@ -205,7 +205,7 @@ test("without spans, a complete replica makes up for the holes of the other [slo
 });
 
 test("sparse replicas give the rate of either", async () => {
-  const property = fc.asyncProperty(anyPair(fc.constant([[], []]), [240, 600]), async (drawn) => {
+  const property = fc.property(anyPair(fc.constant([[], []]), [240, 600]), async (drawn) => {
     const pair = { ...drawn, burstMs: Infinity, resetMs: Infinity };
     const row = await (await stored(pair))("rate(m[30m])", 7 * MINUTE);
     assert.equal(row.length, 86);
@@ -216,7 +216,7 @@ test("sparse replicas give the rate of either", async () => {
 
 test("replicas that count from different values are off by at most a scrape at each end of a range [slow]", async () => {
   const anyOffset = fc.oneof(fc.integer({ min: -100, max: 100 }), fc.nat(10_000));
-  const property = fc.asyncProperty(anyPair(anyTurns), anyOffset, async (drawn, offset) => {
+  const property = fc.property(anyPair(anyTurns), anyOffset, async (drawn, offset) => {
     const replicas = [drawn.replicas[0]!, { ...drawn.replicas[1]!, offset }];
     const pair = { ...drawn, replicas, burstMs: Infinity, resetMs: Infinity };
     const row = await (await stored(pair))("increase(m[1h])", 7 * MINUTE);
@@ -229,7 +229,7 @@ test("replicas that count from different values are off by at most a scrape at e
 });
 
 test("a pair has a point wherever a replica alone has one, and a selector nowhere else [slow]", async () => {
-  const property = fc.asyncProperty(anyPair(anyHoles, [15, 60, 240, 600]), async (pair) => {
+  const property = fc.property(anyPair(anyHoles, [15, 60, 240, 600]), async (pair) => {
     const ask = await stored(pair);
     for (const query of ["m", "rate(m[20m])"]) {
       const [first, second] = [await ask(query, MINUTE, 0), await ask(query, MINUTE, 1)];
@@ -244,7 +244,7 @@ test("a pair has a point wherever a replica alone has one, and a selector nowher
 });
 
 test("extremes of a pair include those in either replica's hole [slow]", async () => {
-  const property = fc.asyncProperty(anyPair(anyTurns), fc.nat(3), async (pair, which) => {
+  const property = fc.property(anyPair(anyTurns), fc.nat(3), async (pair, which) => {
     const holes = pair.replicas.flatMap((replica) => replica.holes);
     const [fromMs, toMs] = holes[which % holes.length]!;
     const isSpike = (ms: number): boolean => Math.abs(ms - (fromMs + toMs) / 2) <= MINUTE;
@@ -293,7 +293,7 @@ for (const [what, valueOf, stores] of [
 ] satisfies [string, (value: number, ms: number) => AnySample[1], Partial<Pair>][]) {
   test(`a pair with ${what} has the raw increase of a complete replica [slow]`, async () => {
     const anyOutages = fc.oneof(anyRelay, anyPair(anyTurns));
-    const property = fc.asyncProperty(anyOutages, async (drawn) => {
+    const property = fc.property(anyOutages, async (drawn) => {
       // Late holes would move the samples that decide about these ranges.
       const replicas = drawn.replicas.map((one) => ({
         ...one,
@@ -326,7 +326,7 @@ test("irate of a pair is that of the counter, also where both replicas have a ho
       [...own[0], [fromMs, fromMs + ms]],
       [...own[1], [fromMs - early, fromMs + ms + late - 5 * MINUTE]],
     ]);
-  const property = fc.asyncProperty(anyPair(anyShared), fc.nat(10_000), async (drawn, offset) => {
+  const property = fc.property(anyPair(anyShared), fc.nat(10_000), async (drawn, offset) => {
     const replicas = [drawn.replicas[0]!, { ...drawn.replicas[1]!, offset }];
     const pair = { ...drawn, replicas, burstMs: Infinity, resetMs: Infinity };
     const row = await (await stored(pair))("irate(m[3h])", 7 * MINUTE);
@@ -341,7 +341,7 @@ test("irate of a pair is that of the counter, also where both replicas have a ho
 });
 
 test("a selector has the floats in a hole, and the histograms, of a pair that has both [slow]", async () => {
-  const property = fc.asyncProperty(anyPair(anyTurns), anyTime, async (pair, changeMs) => {
+  const property = fc.property(anyPair(anyTurns), anyTime, async (pair, changeMs) => {
     const valueAt = (ms: number) => (ms >= changeMs && ms < changeMs + HOUR ? HISTOGRAM : 10);
     // 1 for a histogram, 10 for a float.
     const query = "histogram_sum(m) or abs(m)";

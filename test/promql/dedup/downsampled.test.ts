@@ -1,7 +1,7 @@
 /** The replicas of a pair where both are downsampled: each of them was summed up on its own. */
 import assert from "node:assert/strict";
 import test from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { QueryOptions } from "../../../src/promql/plan/plan.ts";
 import type { Sample } from "../../tsdb/downsample/fixtures.ts";
 import {
@@ -97,7 +97,7 @@ const DEDUPLICATED = { ...OPTIONS, replicaLabels: ["replica"], resolutionMaxMs: 
 
 test("irate of a pair has no spike around a hole in one replica once raw data has expired [slow]", async () => {
   const deletion = fc.option(anyHole, { nil: undefined, freq: 2 });
-  const property = fc.asyncProperty(
+  const property = fc.property(
     fc.noBias(fc.tuple(anyHole, anyFinest, deletion, fc.nat(MINUTE - 1), fc.boolean())),
     async ([hole, finestMs, cut, offsetMs, startsLate]) => {
       // A replica that starts later has levelled out other resets.
@@ -126,7 +126,7 @@ async function countOf(replicas: readonly Sample[][], finestMs: number): Promise
 }
 
 test("a pair counts each scrape of a sparse series once, give or take one at each end of a hole [slow]", async () => {
-  const property = fc.asyncProperty(
+  const property = fc.property(
     fc.noBias(fc.tuple(anyHole, anyFinest, fc.integer({ min: 2, max: 45 }), fc.nat(99))),
     async ([hole, finestMs, minutes, percent]) => {
       const everyMs = minutes * MINUTE + 7000;
@@ -165,7 +165,7 @@ for (const writer of [undefined, "earlier version"] as const) {
     const store = await DownsampledStore.of([steady(MINUTE, 3000)]);
     const times = { startMs: START + 2 * HOUR, endMs: START + 46 * HOUR, stepMs: HOUR };
     const options = { ...OPTIONS, ...times, resolutionMaxMs: 0 };
-    const property = fc.asyncProperty(
+    const property = fc.property(
       fc.noBias(fc.tuple(anyHole, anyHole, anyFinest, fc.boolean())),
       async ([hole, [endMs], finestMs, isFirst]) => {
         const part = await DownsampledStore.of([steady(MINUTE, 3000, hole, [endMs, Infinity])]);
@@ -183,7 +183,7 @@ for (const writer of [undefined, "earlier version"] as const) {
   test(`irate has no spike where copies overlap (${writer ?? "with spans"}) [slow]`, async () => {
     const times = { startMs: START + 2 * HOUR, endMs: START + 46 * HOUR, stepMs: 5 * MINUTE };
     const options = { ...OPTIONS, ...times, resolutionMaxMs: 0 };
-    const property = fc.asyncProperty(
+    const property = fc.property(
       fc.noBias(fc.tuple(anyHole, anyFinest, fc.boolean())),
       async ([[fromMs, toMs], finestMs, isBesideRaw]) => {
         const store = await DownsampledStore.of([steady(MINUTE, 3000, [toMs, Infinity])]);

@@ -1,7 +1,7 @@
 /** HA replicas of series with native histograms. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { Histogram } from "../../../src/model/histogram.ts";
 import { type AnySample, mixedChunks } from "../../testkit/encoded-series.ts";
 import { histogram } from "../../testkit/histograms.ts";
@@ -46,7 +46,7 @@ function ask(
 const firstNumbers = (points: NumberedPoints): number[] =>
   [...points.values()].map(([value]) => value!);
 
-test("switches between replicas change no rate, wherever each one began to count [slow]", () => {
+test("switches between replicas change no rate, wherever each one began to count [slow]", async () => {
   const origin = fc.constantFrom<[number, number]>(
     [0, 0],
     [0, 0],
@@ -57,7 +57,7 @@ test("switches between replicas change no rate, wherever each one began to count
   );
   const hole = fc.tuple(fc.integer({ min: 5, max: 90 }), fc.integer({ min: 1, max: 30 }));
   const whole = [scraped(0, (timeMs) => counterAt(timeMs))];
-  fc.assert(
+  await fc.assert(
     fc.property(
       origin,
       origin,
@@ -148,14 +148,14 @@ test("replicas with different types for a series count once, and fill each other
   }
 });
 
-test("the samples that are chosen do not depend on their types [slow]", () => {
+test("the samples that are chosen do not depend on their types [slow]", async () => {
   const scrape = fc.constantFrom("float", "float", "histogram", "histogram", "missed", "stale");
   const runs = fc.array(fc.tuple(scrape, fc.integer({ min: 1, max: 12 })), {
     minLength: 8,
     maxLength: 30,
   });
   const replica = fc.tuple(fc.nat(9), runs);
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(replica, { minLength: 2, maxLength: 3 }), (drawn) => {
       const replicas = (histogramAt: (timeMs: number) => AnySample[1]) =>
         drawn.map(([offset, some]) => {

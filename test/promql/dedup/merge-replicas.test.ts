@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { mergeReplicas } from "../../../src/promql/dedup/merge-replicas.ts";
 import { writeMarker } from "../../../src/promql/dedup/track.ts";
 import { growth, penaltyMerge, rowsOf, type Samples } from "./thanos-twin.ts";
@@ -177,8 +177,8 @@ const history = fc.array(
   { minLength: 30, maxLength: 80 },
 );
 
-test("what any replica has of a time is in the answer, in order, and not twice [slow]", () => {
-  fc.assert(
+test("what any replica has of a time is in the answer, in order, and not twice [slow]", async () => {
+  await fc.assert(
     fc.property(
       fc.array(history, { minLength: 1, maxLength: 3 }),
       fc.nat(7000),

@@ -1,7 +1,7 @@
 /** What is merged for a piece of the time is what the whole has there, and a counter grows as its target has seen it grow. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { withDedupMargin } from "../../../src/promql/dedup/margin.ts";
 import { mergeReplicas } from "../../../src/promql/dedup/merge-replicas.ts";
 import { type ReplicaSamples, writeMarker } from "../../../src/promql/dedup/track.ts";
@@ -82,8 +82,8 @@ function gainsOf({ times, values }: ReplicaSamples): object {
   return { times, gains };
 }
 
-test("a piece has the samples of the whole, and its counters gain the same [slow]", () => {
-  fc.assert(
+test("a piece has the samples of the whole, and its counters gain the same [slow]", async () => {
+  await fc.assert(
     fc.property(
       pair,
       fc.nat(LENGTH_MS),
@@ -109,8 +109,8 @@ test("a piece has the samples of the whole, and its counters gain the same [slow
   );
 });
 
-test("a counter gains what its target has gained, if one replica is there all the time [slow]", () => {
-  fc.assert(
+test("a counter gains what its target has gained, if one replica is there all the time [slow]", async () => {
+  await fc.assert(
     fc.property(pair, fc.nat(1), ({ every, replicas, gains }, whole) => {
       const counter = counterOf(gains, []);
       const all = replicas.map((one, i) =>

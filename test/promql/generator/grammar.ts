@@ -2,7 +2,7 @@
  * A grammar of PromQL for fast-check: queries that parse and have right types, about the series of data-set.ts. What two engines
  * cannot agree about is left out here, and said at its place; all other differences count.
  */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { DATA_END_MS, DATA_START_MS } from "./data-set.ts";
 import type { QueryNode, QueryType } from "./query-node.ts";
 

@@ -1,5 +1,5 @@
 /** Series of native histograms with every kind of trouble, and queries over them. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { AnySample } from "../../testkit/encoded-series.ts";
 import { histogram, histogramRuns } from "../../testkit/histograms.ts";
 import type { LabelMap } from "../script.ts";
@@ -18,9 +18,9 @@ const METRICS = ["steady", "custom", "wild", "mixed", "plain"] as const;
  * `steady` and `custom` can always be added, `wild` changes its layout and type of counter, `mixed` also has floats, and `plain` has
  * nothing else. Counts are multiples of 1/8.
  */
-export function histogramData(seed: number, startMs: number): HistogramSeries[] {
+export async function histogramData(seed: number, startMs: number): Promise<HistogramSeries[]> {
   const pods = 6;
-  const runs = fc.sample(histogramRuns(SCRAPES), { seed, numRuns: METRICS.length * pods });
+  const runs = await fc.sample(histogramRuns(SCRAPES), { seed, numRuns: METRICS.length * pods });
   return runs.map((run, at) => {
     const [metric, pod] = [METRICS[at % METRICS.length]!, Math.floor(at / METRICS.length)];
     const valueAt = (i: number): AnySample[1] => {

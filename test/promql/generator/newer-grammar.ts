@@ -2,7 +2,7 @@
  * Queries with what PromQL has gained since Prometheus 3.5, about the series of data-set.ts. They are apart from grammar.ts, whose
  * queries also go to a real Prometheus 3.5.
  */
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 type Texts = fc.Arbitrary<string>;
 

@@ -77,7 +77,7 @@ export async function shrink(
 ): Promise<QueryNode> {
   let smallest = node;
   let tries = 0;
-  for (let isShrinking = true; isShrinking; ) {
+  for (let isShrinking = true; isShrinking;) {
     isShrinking = false;
     for (const candidate of smaller(smallest)) {
       if (tries++ >= triesMax) return smallest;

@@ -1,7 +1,7 @@
 /** An approximate rate at a step does not depend on where the query starts and ends. */
 import assert from "node:assert/strict";
 import test from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { Sample } from "../../tsdb/downsample/fixtures.ts";
 import { DownsampledStore, HOUR, MINUTE, rowsOf } from "../downsampled-fixture.ts";
 
@@ -40,7 +40,7 @@ const anyCase = fc.record({
 
 for (const kind of ["overlapping blocks", "raw beside windows", "replicas", "replicas, then raw"]) {
   test(`${kind}: pieces of a query have the rates of the whole [slow]`, async () => {
-    const property = fc.asyncProperty(fc.noBias(anyCase), async (drawn) => {
+    const property = fc.property(fc.noBias(anyCase), async (drawn) => {
       const { finestMs, writer, pieceSteps } = drawn;
       const [first, second] = drawn.sources.map(samplesOf) as [Sample[], Sample[]];
       const isPair = kind.startsWith("replicas");

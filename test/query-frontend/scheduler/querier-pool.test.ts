@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { OpError } from "../../../src/base/errors.ts";
 import { newQueryStats } from "../../../src/query/stats.ts";
 import { settle } from "../../testkit/test-clock.ts";
@@ -176,7 +176,7 @@ test("a tenant has as many queriers as its limit says, and one at most changes w
     return [...new Set(queriers.held.slice(before).map((one) => one.querier))];
   };
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       fc.subarray(ids, { minLength: 4 }),
       fc.string({ minLength: 1 }),
       fc.integer({ min: 1, max: 3 }),

@@ -1,7 +1,7 @@
 /** A querier and its frontend, with the wire between them. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { OpError } from "../../../src/base/errors.ts";
 import type { QueryRequest, QueryService } from "../../../src/query/service.ts";
 import { newQueryStats, type QueryStats } from "../../../src/query/stats.ts";
@@ -83,7 +83,7 @@ test("whatever can be asked arrives as it was asked [slow]", async () => {
     },
   );
   await fc.assert(
-    fc.asyncProperty(anyRequest, async (request) => {
+    fc.property(anyRequest, async (request) => {
       // What stands in the object beside the request stays here.
       const answer = await querier.client.query(
         "a|b",

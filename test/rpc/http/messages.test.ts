@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { OpError } from "../../../src/base/errors.ts";
 import { INGESTER_CALLS } from "../../../src/rpc/calls/ingester.ts";
 import { decodeFailure, encodeFailure } from "../../../src/rpc/http/messages.ts";
@@ -78,8 +78,8 @@ const pushResponse: fc.Arbitrary<PushResponse> = fc.record(
   PLAIN,
 );
 
-test("requests come back as they were, with the signal of the other side [slow]", () => {
-  fc.assert(
+test("requests come back as they were, with the signal of the other side [slow]", async () => {
+  await fc.assert(
     fc.property(selectRequest, labelsRequest, text, count, (select, labels, name, seriesMax) => {
       const selected = receivedArguments(calls.select, requestBody(calls.select, "t", select));
       assert.deepEqual(selected, ["t", { ...select, signal }]);
@@ -99,8 +99,8 @@ test("requests come back as they were, with the signal of the other side [slow]"
   );
 });
 
-test("answers come back as they were", () => {
-  fc.assert(
+test("answers come back as they were", async () => {
+  await fc.assert(
     fc.property(pushResponse, fc.array(text), (answer, texts) => {
       assert.deepEqual(decoded(calls.pushFrame, sentResponse(calls.pushFrame, answer)), answer);
       assert.deepEqual(decoded(calls.labelNames, responseOf(JSON.stringify(texts))), texts);
@@ -108,7 +108,7 @@ test("answers come back as they were", () => {
   );
 });
 
-test("whatever the bytes, a decoder gives a value or an OpError [slow]", () => {
+test("whatever the bytes, a decoder gives a value or an OpError [slow]", async () => {
   const decoders: ((body: Buffer) => unknown)[] = [
     (body) => receivedArguments(calls.select, body),
     (body) => receivedArguments(calls.labelNames, body),
@@ -135,7 +135,7 @@ test("whatever the bytes, a decoder gives a value or an OpError [slow]", () => {
     fc.json().map((json) => Buffer.from(json)),
   );
   let refused = 0;
-  fc.assert(
+  await fc.assert(
     fc.property(anything, (body) => {
       decodeFailure(body);
       for (const decode of decoders) {

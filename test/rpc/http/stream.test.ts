@@ -1,7 +1,7 @@
 /** Streams of calls: messages whatever the pieces they come in, and many calls side by side on one connection. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { OpError } from "../../../src/base/errors.ts";
 import { MessageReader, messageHeader } from "../../../src/rpc/http/stream-message.ts";
 import { RawClient } from "../../http/raw-client.ts";
@@ -16,8 +16,8 @@ const messageOf = fc.record({
   body: fc.uint8Array({ maxLength: 300 }).map((bytes) => Buffer.from(bytes)),
 });
 
-test("messages come out as they went in, however the stream is cut; what is not wanted is skipped", () => {
-  fc.assert(
+test("messages come out as they went in, however the stream is cut; what is not wanted is skipped", async () => {
+  await fc.assert(
     fc.property(
       fc.array(messageOf, { maxLength: 20 }),
       fc.array(fc.integer({ min: 1, max: 400 }), { minLength: 1 }),

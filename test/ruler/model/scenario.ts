@@ -84,7 +84,7 @@ export function drawSetup(seed: number): Setup {
   });
   const series = new Map<string, Span>([["always", { from: -Infinity, to: Infinity }]]);
   for (const slot of ["a", "b"]) {
-    for (let from = between(60, 900); from < FAULTS_END - 600; ) {
+    for (let from = between(60, 900); from < FAULTS_END - 600;) {
       const to = Math.min(from + between(600, 1500), FAULTS_END);
       series.set(`${slot}${from}`, { from, to });
       from = to + between(480, 900);
@@ -104,7 +104,7 @@ export function drawFaults(seed: number): Faults {
   const rulers = ["a", "b", "c"].slice(0, between(1, 3));
   const faults: Fault[] = [];
   // The next begins once the rulers have recovered.
-  for (let from = between(400, 1200); from < FAULTS_END - 300; ) {
+  for (let from = between(400, 1200); from < FAULTS_END - 300;) {
     const kind = oneOf(FAULTS);
     const longest = { kill: 15, input: 120, timeout: 120 }[kind as string] ?? 1200;
     const length = Math.min(longest, oneOf([between(5, 120), between(120, 1200)]));

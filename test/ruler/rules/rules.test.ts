@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { parse } from "yaml";
 import {
   type ParsedRules,
@@ -81,7 +81,7 @@ test("values that look like numbers or booleans keep their text", () => {
   }
 });
 
-test("any text survives printing, for YAML 1.1 and 1.2 readers [slow]", () => {
+test("any text survives printing, for YAML 1.1 and 1.2 readers [slow]", async () => {
   const pieces = [
     " ",
     "\n",
@@ -117,7 +117,7 @@ test("any text survives printing, for YAML 1.1 and 1.2 readers [slow]", () => {
     assert.deepEqual(valueOf(parseNamespaces(printed)), namespaces);
     assert.equal(parse(printed, { version: "1.1", merge: false })[name][0].name, value);
   });
-  fc.assert(property, { seed: 1, numRuns: 300 });
+  await fc.assert(property, { seed: 1, numRuns: 300 });
 });
 
 test("anchors, aliases and merge keys are expanded", () => {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it, test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { OpError } from "../../../src/base/errors.ts";
 import { labelValue } from "../../../src/model/labels.ts";
 import { labelSetsOf } from "../../testkit/memory-queryable.ts";
@@ -28,7 +28,7 @@ function fixturesOf(list: readonly PlainSeries[]) {
 describe("a block answers what a walk over all series finds", () => {
   it("select", async () => {
     await fc.assert(
-      fc.asyncProperty(seriesLists, matcherLists, async (list, matchers) => {
+      fc.property(seriesLists, matcherLists, async (list, matchers) => {
         const sorted = list.toSorted(byLabels);
         const block = await blockOf(fixturesOf(list));
         const set = await block.select({
@@ -53,7 +53,7 @@ describe("a block answers what a walk over all series finds", () => {
   it("series, label names and values", async () => {
     const sets = fc.array(matcherLists, { maxLength: 2 });
     await fc.assert(
-      fc.asyncProperty(seriesLists, sets, async (list, matcherSets) => {
+      fc.property(seriesLists, sets, async (list, matcherSets) => {
         const sorted = list.toSorted(byLabels);
         const block = await blockOf(fixturesOf(list));
         const request = { matcherSets, ...ALL_TIME, limit: 0 };

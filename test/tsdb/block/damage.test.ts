@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { CorruptionError } from "../../../src/base/errors.ts";
 import type { Block } from "../../../src/tsdb/block/block.ts";
 import { openLocalBlock } from "../../../src/tsdb/block/local-block.ts";
@@ -57,7 +57,7 @@ test("a flipped bit anywhere: a named error or the right answer [slow]", async (
     .constantFrom(0, 1)
     .chain((file) => fc.tuple(fc.constant(file), fc.nat((sizes[file] as number) - 1), fc.nat(7)));
   await fc.assert(
-    fc.asyncProperty(place, async ([file, offset, bit]) => {
+    fc.property(place, async ([file, offset, bit]) => {
       const path = `block/${FILES[file]}`;
       disk.corrupt(path, offset, 1 << bit);
       try {
@@ -80,7 +80,7 @@ test("a file that was cut short: a named error", async () => {
   const disk = new MemoryFileSystem();
   await blockOf(FIXTURES, { disk });
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       fc.constantFrom(...FILES),
       fc.double({ min: 0, max: 0.999, noNaN: true }),
       async (file, share) => {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { CHUNK_ENCODING, type EncodedSeriesSet } from "../../../src/storage/encoded-series.ts";
 import { ChunkMerger } from "../../../src/tsdb/block/merge-chunks.ts";
 import { readSeriesSet } from "../../testkit/read-series-set.ts";
@@ -32,9 +32,9 @@ const series = fc
     chunks.sort((a, b) => Number(a.columns.timestampsMs[0]) - Number(b.columns.timestampsMs[0])),
   );
 
-test("merged chunks hold the samples of all, in order, without overlap", () => {
+test("merged chunks hold the samples of all, in order, without overlap", async () => {
   const merger = new ChunkMerger();
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.array(series, { maxLength: 4 }),
       fc.nat(2000),

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { memorySource } from "../../../src/base/byte-source.ts";
 import { ByteWriter } from "../../../src/base/byte-writer.ts";
 import { CorruptionError } from "../../../src/base/errors.ts";
@@ -42,7 +42,7 @@ test("any choice of chunks is returned whole, with no bytes of the others", asyn
   const lengths = fc.array(length, { minLength: 1, maxLength: 600, size: "max" });
   const picks = fc.array(fc.nat(), { maxLength: 900, size: "max" });
   await fc.assert(
-    fc.asyncProperty(lengths, picks, async (given, picked) => {
+    fc.property(lengths, picks, async (given, picked) => {
       const chunks = picked.map((pick) => pick % given.length);
       const { data, chunkByteOffsets, chunkByteLengths } = await segmentOf(given).read(chunks);
       let wantedBytes = 0;

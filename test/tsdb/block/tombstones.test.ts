@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { CorruptionError } from "../../../src/base/errors.ts";
 import { writeBlock } from "../../../src/tsdb/block/block-writer.ts";
 import { openLocalBlock } from "../../../src/tsdb/block/local-block.ts";
@@ -28,7 +28,7 @@ test("deleted samples are in no answer and go with the next rewrite [slow]", asy
     chunks: cutChunks(columnsOf(samples), 12),
   }));
   await fc.assert(
-    fc.asyncProperty(ranges, async (deleted) => {
+    fc.property(ranges, async (deleted) => {
       const disk = new MemoryFileSystem();
       const whole = await blockOf(fixtures, { disk });
       const [ref = 0] = await whole.refs([{ type: "=", name: "id", value: "a" }]);
@@ -62,8 +62,8 @@ test("deleted samples are in no answer and go with the next rewrite [slow]", asy
   );
 });
 
-test("the file holds what was put in, and notices damage", () => {
-  fc.assert(
+test("the file holds what was put in, and notices damage", async () => {
+  await fc.assert(
     fc.property(fc.dictionary(fc.nat(10 ** 6).map(String), ranges), fc.nat(), (byRef, at) => {
       const tombstones = new Map(Object.entries(byRef).map(([ref, all]) => [Number(ref), all]));
       const bytes = formatTombstones(tombstones);

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { sortCutLabels } from "../../../src/tsdb/cut/cut-labels.ts";
 
 /** Pair entries with ids 0, 1, …; texts are Latin-1 and shorter than 128 bytes. */
@@ -20,7 +20,7 @@ function entriesOf(count: number, pair: (id: number) => readonly string[], pairB
   return [new Uint8Array(0), new Uint8Array(bytes.buffer, 0, at)];
 }
 
-test("symbols are sorted and distinct, and pairs are placed by name and value", () => {
+test("symbols are sorted and distinct, and pairs are placed by name and value", async () => {
   const unit = fc.constantFrom("\0", "a", "b", "\xff", "long-prefix-");
   const text = fc.string({ unit, maxLength: 4 });
   const lists = fc.uniqueArray(fc.tuple(text, text), {
@@ -28,7 +28,7 @@ test("symbols are sorted and distinct, and pairs are placed by name and value", 
     maxLength: 300,
     size: "max",
   });
-  fc.assert(
+  await fc.assert(
     fc.property(lists, (pairs) => {
       const labels = sortCutLabels(entriesOf(pairs.length, (id) => pairs[id]!));
       const symbols = Array.from(labels.symbolOffsets.subarray(1), (end, i) =>

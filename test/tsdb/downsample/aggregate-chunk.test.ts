@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { OpError } from "../../../src/base/errors.ts";
 import { finish } from "../../../src/base/work.ts";
 import { QueryKernel } from "../../../src/kernel/host/query-kernel.ts";
@@ -80,12 +80,12 @@ function mayBeCorrupt(read: () => void): void {
   }
 }
 
-test("damaged chunks are read or refused, by blocks and by queries", () => {
+test("damaged chunks are read or refused, by blocks and by queries", async () => {
   const all = finish(queryWindows(set, RESOLUTION_MS, AGGREGATES));
   const kernel = new QueryKernel();
   const everything = { minTimeMs: -1e15, maxTimeMs: 1e15, keepStale: false };
   const shows = ["count", "sum", "min", "max", "counter", "mean"] as const;
-  fc.assert(
+  await fc.assert(
     fc.property(fc.nat(150), damage, fc.constantFrom(...shows), (length, changes, shown) => {
       mayBeCorrupt(() => {
         const { timing, growth } = readAggregates(damaged(bytesOf(set), length, changes));

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import test from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { ByteWriter } from "../../../src/base/byte-writer.ts";
 import { writeAggregates } from "../../../src/tsdb/downsample/aggregate-chunk.ts";
 import { WindowCutter } from "../../../src/tsdb/downsample/cut-windows.ts";
@@ -13,7 +13,7 @@ const WINDOW_MS = 100;
 test("what is left are the windows whose samples all lie in the time, as if there had never been others [slow]", async () => {
   const time = fc.integer({ min: 0, max: 2000 });
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       fc.uniqueArray(time, { minLength: 1, maxLength: 60 }),
       time,
       time,

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { chunkBytes } from "../../../src/storage/opaque-chunks.ts";
 import { downsampled, type Point, pointsOf, type Sample, setOf } from "./fixtures.ts";
 
@@ -177,7 +177,7 @@ function growthOfPoints(chunks: ReturnType<typeof pointsOf>): number {
 
 test("windows hold what a plain twin finds, made of samples or of shorter windows [slow]", async () => {
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       samples,
       fc.integer({ min: 1, max: 9 }),
       fc.integer({ min: 1, max: 9 }),

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { Registry } from "prom-client";
 import { CorruptionError } from "../../../src/base/errors.ts";
 import { SeededRandom } from "../../../src/base/random.ts";
@@ -394,7 +394,7 @@ test("random appends and reads, near and far apart, agree with a plain list [slo
     assert.ok(reads > 0 && bytes > 0);
     await chunks.close();
   };
-  await fc.assert(fc.asyncProperty(fc.nat(), run), { numRuns: 40 });
+  await fc.assert(fc.property(fc.nat(), run), { numRuns: 40 });
 });
 
 async function readCounts(machine: Machine): Promise<{ reads: number; bytes: number }> {

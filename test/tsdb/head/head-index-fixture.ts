@@ -1,6 +1,6 @@
 /** Heads of random series, and the same question asked of a plain list of label sets. */
 import { createHash } from "node:crypto";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { HeadKernel } from "../../../src/kernel/host/head-kernel.ts";
 import { type CompiledMatcher, compileMatcher } from "../../../src/model/compiled-matcher.ts";
 import { type Labels, labelValue } from "../../../src/model/labels.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { OpError } from "../../../src/base/errors.ts";
 import { finish } from "../../../src/base/work.ts";
 import { formatLabels } from "../../../src/model/labels.ts";
@@ -33,8 +33,8 @@ function sorted(texts: Iterable<string>, limit: number): string[] {
 }
 
 describe("label queries of a head", () => {
-  it("give the names and values of the series selected", () => {
-    fc.assert(
+  it("give the names and values of the series selected", async () => {
+    await fc.assert(
       fc.property(seriesLists, sets, limits, (list, all, limit) => {
         const kernel = headOf(list);
         const labels = selected(list, all).flatMap((series) => series.labels);
@@ -56,7 +56,7 @@ describe("label queries of a head", () => {
     );
   });
 
-  it("sort values alike, whether they take one step or several", () => {
+  it("sort values alike, whether they take one step or several", async () => {
     const text = fc.string({
       unit: fc.constantFrom("a", "b", "\0", "ü", "prefix-8"),
       minLength: 1,
@@ -64,7 +64,7 @@ describe("label queries of a head", () => {
     const many = (count: number, padding = ""): string[] =>
       Array.from({ length: count }, (_, i) => `${padding}${(i * 7919) % 10_007}`);
     const examples: [string[]][] = [[many(2048)], [many(2049)], [many(2000, "x".repeat(100))]];
-    fc.assert(
+    await fc.assert(
       fc.property(fc.uniqueArray(text, { maxLength: 70, size: "max" }), (values) => {
         const list = values.map((value) => ({ labels: [{ name: "pod", value }], timeMs: 1000 }));
         const found = finish(labelValues(headOf(list).reader, "pod", [], { limit: 0 }));
@@ -74,12 +74,12 @@ describe("label queries of a head", () => {
     );
   });
 
-  it("give the label sets of the series in the time range", () => {
+  it("give the label sets of the series in the time range", async () => {
     const range = fc.record({
       minTimeMs: fc.integer({ min: 995, max: 1025 }),
       maxTimeMs: fc.integer({ min: 995, max: 1025 }),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(seriesLists, sets, range, (list, all, { minTimeMs, maxTimeMs }) => {
         const request = { ...ALWAYS, minTimeMs, maxTimeMs };
         const answer = labelSetsOf(

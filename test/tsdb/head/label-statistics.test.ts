@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { compareText } from "../../../src/base/text-order.ts";
 import { finish } from "../../../src/base/work.ts";
 import {
@@ -77,7 +77,7 @@ describe("statistics of labels", () => {
     const since = fc.option(fc.integer({ min: 995, max: 1025 }), { nil: undefined });
     const names = fc.subarray(["__name__", "job", "ä", "other"]);
     await fc.assert(
-      fc.asyncProperty(seriesLists, matcherLists, since, names, async (list, all, from, asked) => {
+      fc.property(seriesLists, matcherLists, since, names, async (list, all, from, asked) => {
         const request = { ...ALL, names: asked, activeSinceMs: from };
         const { labels: answer } = await statistics(
           headOf(list).reader,
@@ -103,7 +103,7 @@ describe("statistics of labels", () => {
     );
     const since = fc.option(time, { nil: undefined });
     await fc.assert(
-      fc.asyncProperty(seriesLists, deletions, since, async (list, deleted, activeSinceMs) => {
+      fc.property(seriesLists, deletions, since, async (list, deleted, activeSinceMs) => {
         const sets = [[], ...deleted.map(({ matchers }) => compileAll(matchers))];
         const answer = await statistics(headOf(list).reader, sets, {
           ...ALL,

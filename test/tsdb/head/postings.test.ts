@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { intersect, overlap, subtract, union } from "../../../src/tsdb/head/postings.ts";
 
 function ascending(refs: Iterable<number>): Uint32Array {
@@ -27,8 +27,8 @@ function assertFresh(result: Uint32Array, inputs: readonly Uint32Array[]): void 
 }
 
 describe("postings algebra", () => {
-  it("intersects", () => {
-    fc.assert(
+  it("intersects", async () => {
+    await fc.assert(
       fc.property(lists, (all) => {
         const [first = new Uint32Array(0), ...rest] = all;
         const sets = rest.map((refs) => new Set(refs));
@@ -40,8 +40,8 @@ describe("postings algebra", () => {
     );
   });
 
-  it("unites", () => {
-    fc.assert(
+  it("unites", async () => {
+    await fc.assert(
       fc.property(lists, (all) => {
         const result = union(all);
         assert.deepEqual(result, ascending(all.flatMap((refs) => [...refs])));
@@ -50,8 +50,8 @@ describe("postings algebra", () => {
     );
   });
 
-  it("subtracts", () => {
-    fc.assert(
+  it("subtracts", async () => {
+    await fc.assert(
       fc.property(list, lists, (from, all) => {
         const gone = new Set(all.flatMap((refs) => [...refs]));
         const result = subtract(from, all);
@@ -64,8 +64,8 @@ describe("postings algebra", () => {
     );
   });
 
-  it("tells whether two lists share a ref", () => {
-    fc.assert(
+  it("tells whether two lists share a ref", async () => {
+    await fc.assert(
       fc.property(list, list, (a, b) => {
         const set = new Set(a);
         assert.equal(
@@ -76,8 +76,8 @@ describe("postings algebra", () => {
     );
   });
 
-  it("leaves its inputs as they are", () => {
-    fc.assert(
+  it("leaves its inputs as they are", async () => {
+    await fc.assert(
       fc.property(list, lists, (from, all) => {
         const copies = [from, ...all].map((refs) => refs.slice());
         intersect(all);

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { finish } from "../../../src/base/work.ts";
 import type { Matcher } from "../../../src/model/matchers.ts";
 import { selectRefs } from "../../../src/tsdb/head/select-refs.ts";
@@ -15,8 +15,8 @@ import {
 } from "./head-index-fixture.ts";
 
 describe("selectRefs", () => {
-  it("finds what a walk over all series finds", () => {
-    fc.assert(
+  it("finds what a walk over all series finds", async () => {
+    await fc.assert(
       fc.property(seriesLists, matcherLists, (list, matchers) => {
         const refs = finish(selectRefs(headOf(list).reader, compileAll(matchers)));
         assert.deepEqual([...refs], matchingSeries(list, matchers));
@@ -25,8 +25,8 @@ describe("selectRefs", () => {
     );
   });
 
-  it("finds the series that are left after others went", () => {
-    fc.assert(
+  it("finds the series that are left after others went", async () => {
+    await fc.assert(
       fc.property(seriesLists, matcherLists, fc.boolean(), (list, matchers, clean) => {
         const kernel = headOf(list);
         truncate(kernel, 1010, clean);

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { TimeSlicer } from "../../../src/base/time-slicer.ts";
 import type { RequestBudget } from "../../../src/base/work.ts";
 import { compareLabels, formatLabels } from "../../../src/model/labels.ts";
@@ -80,7 +80,7 @@ const MATCHERS: readonly Matcher[][] = [
 
 test("a read in slices equals one at once, whatever pushes, trims and rebuilds come between [slow]", async () => {
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       fc.constantFrom(...MATCHERS),
       fc.nat(40),
       fc.boolean(),

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { must } from "../../../src/base/assert.ts";
 import { CorruptionError } from "../../../src/base/errors.ts";
 import { SeededRandom } from "../../../src/base/random.ts";
@@ -444,14 +444,14 @@ test("damage at a random place is reported, or is a torn end: never passed over"
     );
     assert.equal(report.tornBytes, (contents[index] as Uint8Array).length - lastOffset);
   };
-  await fc.assert(fc.asyncProperty(place, fc.integer({ min: 1, max: 255 }), check), {
+  await fc.assert(fc.property(place, fc.integer({ min: 1, max: 255 }), check), {
     numRuns: 600,
   });
 });
 
 test("random bytes as a segment are corruption or a torn end, never a crash [slow]", async () => {
   await fc.assert(
-    fc.asyncProperty(fc.uint8Array({ maxLength: 300 }), async (noise) => {
+    fc.property(fc.uint8Array({ maxLength: 300 }), async (noise) => {
       const machine = await written();
       const whole = await machine.files.readFile(segmentPath(1));
       const joined = new Uint8Array(whole.length + noise.length);

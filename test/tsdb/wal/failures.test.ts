@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate } from "node:timers/promises";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { must } from "../../../src/base/assert.ts";
 import { OpError } from "../../../src/base/errors.ts";
 import { SeededRandom } from "../../../src/base/random.ts";
@@ -327,7 +327,7 @@ test("sync commit: whatever was acknowledged before a power cut is there after i
     const again = await new WalMachine(after.crash(random)).start();
     assert.deepEqual(again.texts, [...texts, "goes on"]);
   };
-  await fc.assert(fc.asyncProperty(fc.nat(), fc.integer({ min: 1, max: 9 }), run), {
+  await fc.assert(fc.property(fc.nat(), fc.integer({ min: 1, max: 9 }), run), {
     numRuns: 300,
   });
 });
@@ -403,5 +403,5 @@ test("random failures of any kind: every acknowledged record is there, each once
     );
   };
   const modes = fc.constantFrom("interval" as const, "commit" as const);
-  await fc.assert(fc.asyncProperty(fc.nat(), modes, run), { numRuns: 150 });
+  await fc.assert(fc.property(fc.nat(), modes, run), { numRuns: 150 });
 });

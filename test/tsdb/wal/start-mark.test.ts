@@ -27,7 +27,11 @@ async function written(deleteBefore = 0): Promise<WalMachine> {
 async function lossesAtStart(machine: WalMachine): Promise<number> {
   const wal = await machine.open({ onCorruption: "quarantine" });
   let losses = 0;
-  await wal.replay(() => {}, { beforeLoss: async () => void losses++ });
+  await wal.replay(() => {}, {
+    beforeLoss: async () => {
+      losses++;
+    },
+  });
   return losses;
 }
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { type BlockRange, inclusive, overlaps } from "../../../src/base/time-range.ts";
 import { inRows } from "../../../src/ui/blocks/time-lanes.ts";
 
@@ -8,8 +8,8 @@ const range = fc
   .tuple(fc.integer({ min: 0, max: 100 }), fc.integer({ min: 1, max: 30 }))
   .map(([minTimeMs, length]): BlockRange => ({ minTimeMs, maxTimeMs: minTimeMs + length }));
 
-test("nothing lies on top of something else, and no row is wasted", () => {
-  fc.assert(
+test("nothing lies on top of something else, and no row is wasted", async () => {
+  await fc.assert(
     fc.property(fc.array(range, { maxLength: 40 }), (ranges) => {
       const placed = inRows(ranges, (one) => one);
       assert.equal(placed.length, ranges.length);

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { ticksOf, timeWindow } from "../../../src/ui/blocks/time-window.ts";
 
 const DAY_MS = 86_400_000;
@@ -50,8 +50,8 @@ test("nonsense in the address shows something all the same", () => {
   }
 });
 
-test("a few round times in every window", () => {
-  fc.assert(
+test("a few round times in every window", async () => {
+  await fc.assert(
     fc.property(
       fc.integer({ min: 0, max: NOW_MS }),
       fc.double({ min: Math.log(DAY_MS / 4), max: Math.log(40 * 365 * DAY_MS), noNaN: true }),

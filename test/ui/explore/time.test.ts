@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { formatDuration } from "../../../src/base/duration.ts";
 import { parseDuration } from "../../../src/ui/explore/client/durations.ts";
 import {
@@ -21,7 +21,7 @@ const NOW_MS = Date.UTC(2026, 11, 20, 1, 2, 3, 456);
 const HOUR_MS = 3_600_000;
 const LAST_HOUR: TimeRange = { kind: "last", lengthMs: HOUR_MS };
 
-test("durations are read and written as in PromQL", () => {
+test("durations are read and written as in PromQL", async () => {
   assert.equal(parseDuration("1h30m"), 5_400_000);
   assert.equal(parseDuration(" 15 "), 15_000);
   assert.equal(parseDuration("0.5"), 500);
@@ -29,7 +29,7 @@ test("durations are read and written as in PromQL", () => {
     assert.equal(parseDuration(wrong), undefined, wrong);
   }
   assert.equal(formatDuration(14 * 86_400_000), "14d");
-  fc.assert(
+  await fc.assert(
     fc.property(fc.integer({ min: 1, max: 1e12 }), (durationMs) => {
       assert.equal(parseDuration(formatDuration(durationMs)), durationMs);
     }),
@@ -43,8 +43,8 @@ test("a fine step ends with the newest sample, a long one on a multiple of itsel
   assert.deepEqual([startMs % stepMs, endMs], [0, Date.UTC(2026, 11, 20, 1, 0)]);
 });
 
-test("no range has more points than a graph can show, or than the server allows", () => {
-  fc.assert(
+test("no range has more points than a graph can show, or than the server allows", async () => {
+  await fc.assert(
     fc.property(fc.integer({ min: 1000, max: 20 * 365 * 86_400_000 }), (lengthMs) => {
       const { startMs, endMs, stepMs } = queryWindow({ kind: "last", lengthMs }, undefined, NOW_MS);
       const points = (endMs - startMs) / stepMs;
@@ -82,8 +82,8 @@ const states: fc.Arbitrary<PageState> = fc.record(
   { noNullPrototype: true },
 );
 
-test("the address holds the whole state", () => {
-  fc.assert(
+test("the address holds the whole state", async () => {
+  await fc.assert(
     fc.property(states, (state) => {
       assert.deepEqual(stateOfSearch(searchOfState(state)), state);
     }),

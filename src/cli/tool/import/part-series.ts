@@ -66,7 +66,7 @@ export class PartSeries {
   /** Entries with equal labels become one series, whose chunks may overlap. */
   *batches(): Generator<EncodedSeriesSet> {
     const order = Array.from(this.#chunksAt.keys()).sort((a, b) => this.#compare(a, b));
-    for (let at = 0; at < order.length; ) {
+    for (let at = 0; at < order.length;) {
       const labels: number[] = [];
       const labelOffsets = [0];
       const chunks: Chunk[] = [];

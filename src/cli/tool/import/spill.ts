@@ -73,7 +73,7 @@ export class Spill {
     const bytes = new Uint8Array(LINK_BYTES + storedBytes + tail.length);
     bytes.set(tail.written, LINK_BYTES + storedBytes);
     // Backwards, so that each extent overwrites the link that led to it.
-    for (let end = storedBytes, [offset = 0, length = 0] = link; end > 0; ) {
+    for (let end = storedBytes, [offset = 0, length = 0] = link; end > 0;) {
       end -= length;
       await this.#file?.read(bytes.subarray(end, end + LINK_BYTES + length), offset);
       [offset = 0, length = 0] = new Float64Array(bytes.slice(end, end + LINK_BYTES).buffer);

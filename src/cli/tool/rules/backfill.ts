@@ -110,7 +110,7 @@ export class Backfill {
   async #finish(from: State): Promise<void> {
     const { err, clock, fileSystem } = this.#machine;
     const beganMs = clock.monotonicMs();
-    for (let state = from; ; ) {
+    for (let state = from; ;) {
       const step = await this.#step(state.cursor);
       if (step.state === "waiting") {
         this.#note(`Pass ${step.cursor.pass + 1} waits for the compactor to index its input.`);

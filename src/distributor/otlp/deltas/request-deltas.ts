@@ -205,7 +205,7 @@ function timesBefore(lastMs: number, count: number): number[] {
 function sortedLabels(encoded: Buffer): string[] {
   const reader = new ProtoReader(encoded);
   const labels: string[] = [];
-  for (reader.enter({ start: 0, end: encoded.length }); reader.hasMore; ) {
+  for (reader.enter({ start: 0, end: encoded.length }); reader.hasMore;) {
     reader.int32();
     const start = reader.position;
     const outerEnd = reader.descend();

@@ -60,7 +60,7 @@ function tombstone(ref: number, minTimeMs: number, maxTimeMs: number): Uint8Arra
 function segment(...records: readonly Uint8Array[]): Uint8Array {
   const writer = new ByteWriter();
   for (const bytes of records) {
-    for (let at = 0; at < bytes.length; ) {
+    for (let at = 0; at < bytes.length;) {
       const room = PAGE_BYTES - (writer.length % PAGE_BYTES);
       if (room <= 7) {
         writer.zeros(room);
