@@ -1,3 +1,5 @@
+import { expectedServer } from "../sys/tls-name.ts";
+
 /** What a cache asks of Redis or Memcached. A client restores a lost connection by itself. */
 export interface CacheClient {
   get(key: string): Promise<Uint8Array | null>;
@@ -22,7 +24,7 @@ export function tlsOptions({ ca, cert, key, serverName, insecureSkipVerify }: Ca
     ...(ca === undefined ? {} : { ca }),
     ...(cert === undefined ? {} : { cert }),
     ...(key === undefined ? {} : { key }),
-    ...(serverName === undefined ? {} : { servername: serverName }),
+    ...expectedServer(serverName),
     rejectUnauthorized: !insecureSkipVerify,
   };
 }

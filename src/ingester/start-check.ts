@@ -59,7 +59,7 @@ export class StartCheck {
     const turn = Promise.resolve(before).then(() => checked);
     this.#waiting.set(name, turn);
     const end = (): void => {
-      this.#waiting.get(name) === turn && this.#waiting.delete(name);
+      if (this.#waiting.get(name) === turn) this.#waiting.delete(name);
     };
     void turn.then(end, end);
     return turn;

@@ -1,5 +1,7 @@
 /** How the backends that speak HTTP connect. */
+
 import type { FileSystem } from "../base/file-system.ts";
+import { expectedServer } from "../sys/tls-name.ts";
 
 /** The environment variables of the process. */
 export type Environment = Readonly<Record<string, string | undefined>>;
@@ -33,7 +35,7 @@ export async function tlsOptions(
     ...(await read("ca", tls.caPath)),
     ...(await read("cert", tls.certPath)),
     ...(await read("key", tls.keyPath)),
-    ...(tls.serverName !== "" && { servername: tls.serverName }),
+    ...expectedServer(tls.serverName),
     rejectUnauthorized: !tls.insecureSkipVerify,
   };
 }

@@ -1,10 +1,12 @@
 /** POST requests to other services over kept-alive connections, with TLS settings and a proxy. */
 
+import { isIP } from "node:net";
 import type { SecureVersion } from "node:tls";
 import { LRUCache } from "lru-cache";
-import type { Dispatcher } from "undici";
+import type { buildConnector, Dispatcher } from "undici";
 import { firstErrorMessage } from "../base/errors.ts";
 import { untilAborted } from "../base/until-aborted.ts";
+import { expectedServer } from "./tls-name.ts";
 
 export interface HttpPoster {
   /**
@@ -69,26 +71,28 @@ function proxyOptions(uri: string): { uri: string } & Record<string, string> {
   return { uri, token, username, password };
 }
 
-function newDispatcher(undici: Undici, { tls = {}, proxyUrl }: Transport): Dispatcher {
+function newDispatcher(undici: Undici, { tls: given = {}, proxyUrl }: Transport): Dispatcher {
+  const { servername, ...rest } = given;
+  const tls = { ...rest, ...expectedServer(servername), allowH2: false };
   if (proxyUrl === undefined) return new undici.Agent({ connect: tls });
+  // undici sends a proxy's address as the server name, which Node refuses.
+  const factory = (origin: string | URL, options: object): Dispatcher => {
+    const { connect } = options as { readonly connect: buildConnector.connector };
+    return new undici.Pool(origin, {
+      ...options,
+      connect: (target, done) => {
+        const isAddress = isIP(target.servername?.replace(/^\[|]$/g, "") ?? "") !== 0;
+        connect(isAddress ? { ...target, servername: "" } : target, done);
+      },
+    });
+  };
+  const isSecure = new URL(proxyUrl).protocol === "https:";
   return new undici.ProxyAgent({
     ...proxyOptions(proxyUrl),
     requestTls: tls,
     // As in Go, the same settings apply to an HTTPS proxy.
-    ...(new URL(proxyUrl).protocol === "https:" && { proxyTls: tls }),
+    ...(isSecure && { proxyTls: tls, factory, clientFactory: factory }),
     proxyTunnel: false,
-    clientFactory: (origin, options) => failingOnHangUp(new undici.Pool(origin, options)),
-  });
-}
-
-/** If a proxy hangs up on CONNECT, the error's code makes undici connect again at once, for ever. */
-function failingOnHangUp(pool: Dispatcher): Dispatcher {
-  const connect = pool.connect.bind(pool);
-  return Object.assign(pool, {
-    connect: (options: Dispatcher.ConnectOptions) =>
-      connect(options).catch((cause: unknown) => {
-        throw new Error(`no tunnel through the proxy: ${firstErrorMessage(cause)}`, { cause });
-      }),
   });
 }
 

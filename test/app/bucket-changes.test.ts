@@ -43,7 +43,7 @@ test("a whole copy of the bucket causes no upload and no warning [slow]", async 
   const moved = bucket.copy();
   const written: string[] = [];
   moved.before = ({ operation, key }) => {
-    operation === "put" && written.push(key);
+    if (operation === "put") written.push(key);
   };
   const process = await start(moved, { disk });
   assert.deepEqual(await process.read(), COMPLETE(2));

@@ -231,7 +231,7 @@ test("a tenant's deletion reaches the other members within seconds, without freq
   const { clock, bucket, members, all } = await newCluster();
   let listings = 0;
   bucket.before = ({ key }) => {
-    key.includes("deleted-tenants") && listings++;
+    if (key.includes("deleted-tenants")) listings++;
   };
   await clock.advance(30_000);
   assert.equal(listings, 0);

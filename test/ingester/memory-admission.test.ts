@@ -66,7 +66,7 @@ test("the largest tenant's new series are refused, first for now and then for go
   await fixture.during(fixture.ingester.stop());
 });
 
-test("series count with their labels", async () => {
+test("series count with their labels [slow]", async () => {
   const { memory, fixture, seriesOf, fill } = await start();
   await fill("large", "x".repeat(1000));
   assert.ok(seriesOf("large") > 4000 && seriesOf("large") < 12_000, String(seriesOf("large")));
@@ -74,7 +74,7 @@ test("series count with their labels", async () => {
   await fixture.during(fixture.ingester.stop());
 });
 
-test("series that have ended free their place within minutes, and the others keep theirs over a restart", async () => {
+test("series that have ended free their place within minutes, and the others keep theirs over a restart [slow]", async () => {
   const { memory, fixture, push, seriesOf, fill, until } = await start();
   await fill("large");
   const held = seriesOf("large");
@@ -93,7 +93,7 @@ test("series that have ended free their place within minutes, and the others kee
   await fixture.during(again.fixture.ingester.stop());
 });
 
-test("new series are retried while a slow cut is about to free much, but not for ever", async () => {
+test("new series are retried while a slow cut is about to free much, but not for ever [slow]", async () => {
   const [files, slow] = [new MemoryFileSystem(), Promise.withResolvers<void>()];
   let isCutting = false;
   const writeCut: WriteCut = async (job) => {
@@ -116,7 +116,7 @@ test("new series are retried while a slow cut is about to free much, but not for
   await fixture.during(fixture.ingester.stop());
 });
 
-test("samples that outgrow the memory wait for an early cut, and none is lost", async () => {
+test("samples that outgrow the memory wait for an early cut, and none is lost [slow]", async () => {
   const { memory, fixture, seriesOf, until } = await start();
   memory.hold("runtime").set(12 * MIB);
   const [count, rounds] = [3000, 12];
@@ -146,7 +146,7 @@ test("samples that outgrow the memory wait for an early cut, and none is lost", 
   await fixture.during(fixture.ingester.stop());
 });
 
-test("a replay gives back the memory that an early cut gave back", async () => {
+test("a replay gives back the memory that an early cut gave back [slow]", async () => {
   const { memory, fixture, until } = await start();
   const firstMs = fixture.clock.nowMs() - 100_000;
   const series = Array.from({ length: 2000 }, (_, i) => ({
@@ -170,7 +170,7 @@ test("a replay gives back the memory that an early cut gave back", async () => {
   await again.during(again.ingester.stop());
 });
 
-test("the samples of the largest tenant do not keep a new tenant out", async () => {
+test("the samples of the largest tenant do not keep a new tenant out [slow]", async () => {
   const { memory, fixture, push, fill, until } = await start();
   await fill("large", "x".repeat(1000));
   // The tenant's known series grow until less is free than a new tenant needs.

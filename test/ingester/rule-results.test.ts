@@ -131,7 +131,7 @@ test("a rebuilt head keeps the sender time, also one that changes during the reb
     const before = head.scan.reader;
     let sentMs = 2 * RANGE;
     await truncate(RANGE, () => {
-      movesOn && push(at("sent", ++sentMs));
+      if (movesOn) push(at("sent", ++sentMs));
     });
     assert.notEqual(head.scan.reader, before);
     assert.equal(push(at("other", sentMs - RANGE - 1)).acceptedSamples, 0);

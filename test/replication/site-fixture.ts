@@ -92,8 +92,10 @@ export function newSite(watch: { retentionMs?: number } = {}) {
     return {
       push: async (seconds: number) => {
         for (let at = 0; at < seconds; at += 5) {
-          for (const { node, records } of members) void node.member.noteWrite();
-          void records.notePush();
+          for (const { node, records } of members) {
+            void node.member.noteWrite();
+            void records.notePush();
+          }
           await gossip(5000);
         }
       },

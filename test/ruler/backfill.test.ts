@@ -425,7 +425,7 @@ test("a second backfill of a tenant waits for its turn", async () => {
   await rig.store([RULE]);
   const refused = Promise.withResolvers<void>();
   rig.onResponse = async (body) => {
-    body.includes("at a time") && refused.resolve();
+    if (body.includes("at a time")) refused.resolve();
   };
   rig.script = () => refused.promise.then(() => pods("a"));
   await Promise.all([rig.run(0, /Wrote 5/), rig.run(0, /Would write 5/, "--dry-run")]);

@@ -69,9 +69,9 @@ export class RepairedSampleStore {
   async readDeletions(tenant: string): Promise<DeletionsBefore> {
     const { bucket, local } = this.#deps;
     const history = await readDeletionHistory(bucket, tenant).catch((cause: unknown) => {
-      if (!(cause instanceof OpError)) throw cause;
+      if (!(cause instanceof OpError && cause.code === "object-storage-unavailable")) throw cause;
       throw new OpError(
-        cause.code,
+        "object-storage-unavailable",
         `cannot check the bucket for series deletions: ${cause.message}`,
       );
     });

@@ -2,12 +2,14 @@
  * Client's side of streams of calls to one path of one member. A connection is opened when a call needs one. Streams save what HTTP costs for
  * each push and query (docs/internals/decisions/0014-streams-of-pushes.md, 0018-small-queries.md).
  */
+
 import type { ClientRequest, IncomingMessage } from "node:http";
 import { request as httpsRequest } from "node:https";
 import type { Clock, Timer } from "../../base/clock.ts";
 import { OpError } from "../../base/errors.ts";
 import type { Admit } from "../../base/retry-for-memory.ts";
 import { request as httpRequest } from "../../sys/node-http.ts";
+import { expectedServer } from "../../sys/tls-name.ts";
 import { abortReason } from "./abort-reason.ts";
 import type { RpcClientOptions } from "./options.ts";
 import { Outbox, type Socket } from "./outbox.ts";
@@ -123,7 +125,14 @@ export class OutgoingStreams {
     };
     if (tls === undefined) return httpRequest(url, { headers, agent: false });
     const { ca, cert, key, serverName } = tls;
-    return httpsRequest(url, { headers, agent: false, ca, cert, key, servername: serverName });
+    return httpsRequest(url, {
+      headers,
+      agent: false,
+      ca,
+      cert,
+      key,
+      ...expectedServer(serverName),
+    });
   }
 }
 

@@ -2,6 +2,7 @@
  * The HTTP client for one peer: a bounded pool of keep-alive connections, one call at a time on
  * each. It uses undici's `dispatch`, which avoids the CPU cost of its promises and streams.
  */
+
 import { createRequire } from "node:module";
 import type { Dispatcher, Pool } from "undici";
 import type { Clock, Timer } from "../../base/clock.ts";
@@ -10,6 +11,7 @@ import { type Admit, retryForMemory } from "../../base/retry-for-memory.ts";
 import type { RequestBudget } from "../../base/work.ts";
 import { TENANT_HEADER } from "../../http/tenancy.ts";
 import { SeriesSetReceiver } from "../../storage/series-set-frame.ts";
+import { expectedServer } from "../../sys/tls-name.ts";
 import { abortReason } from "./abort-reason.ts";
 import type { RpcClientOptions } from "./options.ts";
 import {
@@ -145,10 +147,11 @@ function openPool(peer: Peer, options: RpcClientOptions): Pool | OpError {
       connect: (target, done) =>
         buildConnector({
           timeout: options.connectTimeoutMs,
+          allowH2: false,
           ...(tls?.ca === undefined ? {} : { ca: tls.ca }),
           ...(tls?.cert === undefined ? {} : { cert: tls.cert }),
           ...(tls?.key === undefined ? {} : { key: tls.key }),
-          ...(tls?.serverName === undefined ? {} : { servername: tls.serverName }),
+          ...expectedServer(tls?.serverName),
         })(target, done),
     });
   } catch (error) {

@@ -189,7 +189,8 @@ export class LocalRules implements RuleSource {
     }
     const parsedWith = this.#limits.version;
     const last = { groups: known?.groups ?? [], memoryBytes: known?.memoryBytes ?? 0 };
-    const mayFitNow = (known?.wantedBytes ?? Infinity) <= this.#memory.roomFor(tenant);
+    const mayFitNow =
+      known?.wantedBytes !== undefined && known.wantedBytes <= this.#memory.roomFor(tenant);
     if (known?.parsedWith === parsedWith && !mayFitNow) return { ...known, seen };
     const limits = this.#limits.forTenant(tenant);
     const { nameValidationScheme } = limits;

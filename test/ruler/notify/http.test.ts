@@ -2,9 +2,9 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
+import { request as httpRequest } from "node:http";
 import { createServer as createTlsServer } from "node:https";
-import { type AddressInfo, connect, createServer as createTcpServer } from "node:net";
-import { pipeline } from "node:stream";
+import { type AddressInfo, createServer as createTcpServer } from "node:net";
 import { test } from "node:test";
 import type { TLSSocket } from "node:tls";
 import { pemFile } from "../../testkit/client-tls.ts";
@@ -154,25 +154,28 @@ test("requests go through the proxy", async (t) => {
 test("an HTTPS proxy is verified with the client's authority", async (t) => {
   const pem = (name: string): Buffer => readFileSync(pemFile(name));
   const target = await serve(t);
-  const proxy = createTlsServer({ cert: pem("server"), key: pem("server.key") });
-  proxy.on("connect", (request, socket) => {
-    const upstream = connect(Number(request.url?.split(":")[1]), "127.0.0.1");
-    socket.write("HTTP/1.1 200 OK\r\n\r\n");
-    pipeline(socket, upstream, socket, () => {});
-  });
+  const proxy = createTlsServer(
+    { cert: pem("server"), key: pem("server.key") },
+    (request, response) => {
+      const { url = "", method, headers } = request;
+      request.pipe(httpRequest(url, { method, headers }, (answer) => answer.pipe(response)));
+    },
+  );
   await once(proxy.listen(0, "127.0.0.1"), "listening");
   t.after(() => proxy.close());
   const proxyUrl = `https://127.0.0.1:${(proxy.address() as AddressInfo).port}`;
-  for (const [tlsCaPath, expected] of [
-    ["", /certificate/],
-    ["/ca", /^$/],
+  for (const [tlsCaPath, tlsServerName, expected] of [
+    ["", "", /certificate/],
+    ["/ca", "", /^$/],
+    ["/ca", "127.0.0.1", /^$/],
+    ["/ca", "192.0.2.1", /Secure Proxy Connection failed/],
   ] as const) {
-    const rig = rigFor(t, `http://${target.address}`, { proxyUrl, tlsCaPath });
+    const rig = rigFor(t, `http://${target.address}`, { proxyUrl, tlsCaPath, tlsServerName });
     await rig.fileSystem.writeFileAtomic("/ca", pem("ca"));
     await attempt(rig);
     assert.match((rig.logger.lines[0]?.fields["reason"] ?? "") as string, expected);
   }
-  assert.equal(target.seen.length, 1);
+  assert.equal(target.seen.length, 2);
 });
 
 test("the proxy gets a user or a password that stands alone", async (t) => {
