@@ -12,7 +12,6 @@ import { META_BYTES_MAX as UPLOAD_META_BYTES_MAX } from "../../src/compactor/upl
 import { placedOptions } from "../../src/config/schema.ts";
 import { EXEMPLAR_LABELS_LENGTH_MAX } from "../../src/distributor/exemplars-metadata/validation.ts";
 import { CLUSTERS_MAX } from "../../src/distributor/ha-tracker/options.ts";
-import { ZSTD_FRAMES_MAX } from "../../src/distributor/otlp/decompress.ts";
 import { HELD_BYTES_MAX } from "../../src/distributor/otlp/deltas/request-deltas.ts";
 import { FORM_SHARE, PUSH_SHARE } from "../../src/distributor/push-memory.ts";
 import { ARRIVING_SHARE } from "../../src/http/arriving-requests.ts";
@@ -90,7 +89,6 @@ const WRITES: readonly Row[] = [
     "5xx, for tenants with few of them an eighth later",
     "$, or what the memory allows",
   ),
-  fixed("Frames of a zstd body", count(ZSTD_FRAMES_MAX), "400"),
   fixed("Nesting of OTLP JSON", count(JSON_DEPTH_MAX), "400"),
   fixed(
     "Attributes, exemplars and quantiles of an OTLP resource, scope or data point",

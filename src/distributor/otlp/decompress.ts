@@ -20,8 +20,6 @@ export type Compression = keyof typeof DECODERS | "identity";
 
 /** Zstd and LZ4 encoders rarely state the size. */
 const USUAL_RATIO = 10;
-/** Each frame costs a decoder of its own. Senders write one. */
-export const ZSTD_FRAMES_MAX = 1024;
 
 export function isCompression(name: string): name is Compression {
   return name === "identity" || Object.hasOwn(DECODERS, name);
@@ -66,50 +64,35 @@ async function gunzip(bytes: Buffer, { bytesMax, sliceBytes, pause }: Bounds): P
   return await promisify(zlib.gunzip)(bytes, { maxOutputLength: bytesMax, chunkSize: sliceBytes });
 }
 
-/** Node stops after the first frame and silently ignores the rest, so each is decoded on its own. */
-async function unzstd(bytes: Buffer, bounds: Bounds): Promise<Buffer | undefined> {
-  const parts: Buffer[] = [];
-  let [at, sizeBytes] = [0, 0];
-  do {
-    if (parts.length === ZSTD_FRAMES_MAX) throw new Error(`more than ${ZSTD_FRAMES_MAX} frames`);
-    const left = { ...bounds, bytesMax: Math.max(1, bounds.bytesMax - sizeBytes) };
-    const { buffer, engine } = await zstdFrame(bytes.subarray(at), left, at === 0);
-    parts.push(buffer);
-    at += engine.bytesWritten;
-    sizeBytes += buffer.length;
-    if (sizeBytes > bounds.bytesMax) return undefined;
-  } while (at < bytes.length);
-  return parts.length === 1 ? parts[0] : Buffer.concat(parts);
+/** Node silently ignores what follows the last frame. */
+async function unzstd(bytes: Buffer, bounds: Bounds): Promise<Buffer> {
+  const { buffer, engine } = await zstdFrames(bytes, bounds);
+  if (engine.bytesWritten < bytes.length) throw new Error("other bytes follow its last frame");
+  return buffer;
 }
 
 /** What zlib returns with the option `info`. */
-interface ZstdFrame {
+interface ZstdFrames {
   readonly buffer: Buffer;
   /** The input that was consumed. */
   readonly engine: { readonly bytesWritten: number };
 }
 
-async function zstdFrame(
+async function zstdFrames(
   bytes: Buffer,
   { bytesMax, sliceBytes, pause }: Bounds,
-  isFirst: boolean,
-): Promise<ZstdFrame> {
+): Promise<ZstdFrames> {
   try {
-    if (isFirst && bytes.length <= sliceBytes) {
+    if (bytes.length <= sliceBytes) {
       const options = { info: true, maxOutputLength: Math.min(sliceBytes, bytesMax) };
-      return zlib.zstdDecompressSync(bytes, options) as unknown as ZstdFrame;
+      return zlib.zstdDecompressSync(bytes, options) as unknown as ZstdFrames;
     }
   } catch (error) {
     if (!isOverLimit(error)) throw error;
   }
   await pause();
-  // A small frame keeps its whole chunk alive.
-  const options = {
-    info: true,
-    maxOutputLength: bytesMax,
-    ...(isFirst && { chunkSize: sliceBytes }),
-  };
-  return (await promisify(zlib.zstdDecompress)(bytes, options)) as unknown as ZstdFrame;
+  const options = { info: true, maxOutputLength: bytesMax, chunkSize: sliceBytes };
+  return (await promisify(zlib.zstdDecompress)(bytes, options)) as unknown as ZstdFrames;
 }
 
 let hashes: Promise<XXHashAPI> | undefined;

@@ -59,11 +59,11 @@ for (const [name, compress] of [
   });
 }
 
-test("zstd: skippable frames are skipped, and the number of frames is limited [slow]", async () => {
+test("zstd: skippable frames are skipped, and other bytes are refused", async () => {
   const bounds = { bytesMax: 2 ** 20, sliceBytes: SLICE_BYTES, pause: async () => {} };
   const [skippable, frame] = [Buffer.from("502a4d1801000000ff", "hex"), zstdCompressSync("a")];
   const plain = await decompress(Buffer.concat([skippable, frame, skippable]), "zstd", bounds);
   assert.equal(plain?.toString(), "a");
-  const many = Buffer.concat(Array.from({ length: 1025 }, () => frame));
-  await assert.rejects(decompress(many, "zstd", bounds), /more than 1024 frames/);
+  const trailed = Buffer.concat([frame, Buffer.from("not compressed")]);
+  await assert.rejects(decompress(trailed, "zstd", bounds), { code: "otlp-malformed" });
 });
