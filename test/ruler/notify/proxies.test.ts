@@ -80,7 +80,7 @@ test("a proxy that hangs up on CONNECT is asked once per attempt", { timeout: 90
   const rig = rigFor(t, "https://am.test", { proxyUrl: `http://${await listen(t, proxy)}` });
   await attempt(rig);
   assert.equal(tunnels, 1);
-  assert.match(reasonOf(rig), /proxy/);
+  assert.match(reasonOf(rig), /Proxy Connection failed/);
 });
 
 test("the timeout also ends the wait for a tunnel", { timeout: 9000 }, async (t) => {
