@@ -301,10 +301,11 @@ effect(["query_frontend.align_queries_with_step"], "steps are multiples of the s
 effect(["query_frontend.log_queries_longer_than"], "slow queries are logged", async () => {
   await using muninn = await start();
   const query = "/prometheus/api/v1/query?query=vector(1)";
-  muninn.slowClock.strideMs = 100;
+  muninn.slowClock.strideMs = 5;
   await muninn.read(query);
   muninn.slowClock.strideMs = 6000;
-  await muninn.read(query);
+  // After such long steps the tenant rests, by a timer.
+  await during(muninn.slowClock, muninn.read(query));
   assert.deepEqual(
     muninn.queries().map(({ level }) => level),
     ["debug", "info"],
