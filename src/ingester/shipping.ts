@@ -177,7 +177,16 @@ export class Shipping {
     const { bucket, clock, keptSinceMs } = this.#deps;
     const options = { nowMs: clock.nowMs(), signal: this.#stopped.signal };
     const sinceMs = await inBucketSinceMs(bucket, tenant, meta, options);
-    return sinceMs ?? (meta.maxTimeMs <= (keptSinceMs?.(tenant) ?? -Infinity) ? 0 : undefined);
+    if (sinceMs !== undefined) return sinceMs;
+    const hasExpired = meta.maxTimeMs <= (keptSinceMs?.(tenant) ?? -Infinity);
+    return hasExpired || (await this.#isAllDeleted(tenant, meta)) ? 0 : undefined;
+  }
+
+  /** The compactor erases such a block without a successor, and another upload would put its samples back into the bucket. */
+  async #isAllDeleted(tenant: string, { ulid, minTimeMs, maxTimeMs }: BlockMeta): Promise<boolean> {
+    const request = { matcherSets: [], minTimeMs, maxTimeMs, seriesMax: 0, limit: 1 };
+    const blocks = this.#deps.tenants.getLive(tenant)?.blocks;
+    return (await blocks?.readOne(ulid, (block) => block.series(request)))?.seriesCount === 0;
   }
 
   async #verify(name: string): Promise<void> {

@@ -328,3 +328,23 @@ for (const section of ["unchecked_blocks", "last_write"])
     const manifest = Buffer.from(await world.files.readFile("/data/tsdb/~manifest")).toString();
     assert.ok(!manifest.includes(section));
   });
+
+for (const [selector, isUploadedAgain] of [
+  ["gone", false],
+  ["other", true],
+] as const) {
+  test(`a block that the bucket lacks is ${isUploadedAgain ? "uploaded again if it has a sample left" : "not uploaded again if all its samples are deleted"}`, async () => {
+    const world = await new World().start();
+    for (const name of ["gone", selector]) await world.push(name);
+    await world.fixture.flush();
+    const deletion = { ...DELETION, selectors: ["gone"], isFinal: true };
+    await changeDeletions(world.bucket, "a", () => [deletion]);
+    assert.deepEqual(await world.confirm(), [DELETION.id]);
+    const [ulid] = (await world.files.list("/data/tsdb/a")).filter(isUlid);
+    for await (const { key } of world.bucket.list(`a/${ulid}/`)) await world.bucket.delete(key);
+    await finishDeletions(world.bucket, "a", [deletion], START + HOUR);
+    await world.start({ nowMs: START + 2 * HOUR });
+    await world.fixture.flush();
+    assert.equal((await world.bucket.attributes(`a/${ulid}/index`)) !== undefined, isUploadedAgain);
+  });
+}
