@@ -53,6 +53,8 @@ export interface FileStat {
   readonly isLink?: true;
   /** Of a directory: its device and inode numbers, if the file system has them. */
   readonly inode?: string;
+  /** Of a directory: its ctime, which a move also sets. */
+  readonly changedMs?: number;
 }
 
 /** An open file; all access is positional, the caller keeps the offset. */

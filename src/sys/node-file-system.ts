@@ -84,7 +84,10 @@ export class NodeFileSystem implements FileSystem {
     const found = entry.isSymbolicLink() ? await stat(path) : entry;
     return {
       ...(entry.isSymbolicLink() && { isLink: true }),
-      ...(found.isDirectory() && { inode: `${found.dev}:${found.ino}` }),
+      ...(found.isDirectory() && {
+        inode: `${found.dev}:${found.ino}`,
+        changedMs: Math.trunc(found.ctimeMs),
+      }),
       sizeBytes: found.size,
       isDirectory: found.isDirectory(),
       modifiedMs: Math.trunc(found.mtimeMs),

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { ulidTimeMs } from "../../src/base/ulid.ts";
 import { buildBucketIndex } from "../../src/blocks/bucket-index-builder.ts";
 import { decodeBucketIndex, encodeBucketIndex } from "../../src/blocks/bucket-index-json.ts";
 import { readTombstones } from "../../src/blocks/bucket-tombstones.ts";
@@ -324,6 +325,24 @@ test("a sidecar holds back a backfill until the deletion of its range has ended,
   assert.equal(port.logger.lines.filter(({ message }) => message.includes("backfilled")).length, 1);
   await finishDeletions(port.bucket, "t", [deletion], 99);
   assert.deepEqual(await shipper.ship(), { uploaded: 1 });
+});
+
+test("an old block waits for a deletion if it was moved in after the request, and not if it was there before", async () => {
+  const port = new Port();
+  const shipper = port.shipper({ source: "sidecar" });
+  await port.write(1);
+  await shipper.ship();
+  const requestedAtMs = ulidTimeMs(ulid(3)) + 3_600_000;
+  const deletion = { id: ulid(9), selectors: ["m"], minTimeMs: 0, maxTimeMs: 5, requestedAtMs };
+  await changeDeletions(port.bucket, "t", () => [deletion]);
+  for (const index of [2, 3]) await port.write(index);
+  const stat = port.files.stat.bind(port.files);
+  port.files.stat = async (path) => ({
+    ...(await stat(path)),
+    changedMs: path.endsWith(ulid(2)) ? requestedAtMs + 1 : requestedAtMs - 600_000,
+  });
+  await shipper.ship();
+  assert.deepEqual([shipper.isShipped(ulid(2)), shipper.isShipped(ulid(3))], [false, true]);
 });
 
 test("a failed upload does not make a sidecar forget the parents of a later block", async () => {

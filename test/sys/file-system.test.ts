@@ -3,6 +3,7 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import type { FileSystem } from "../../src/base/file-system.ts";
 import { SeededRandom } from "../../src/base/random.ts";
 import { NodeFileSystem } from "../../src/sys/node-file-system.ts";
@@ -190,4 +191,16 @@ test("memory: a full disk takes what fits", async () => {
 
 test("node: a directory that cannot be made below an existing one is an error, not a wait", async () => {
   await assert.rejects(new NodeFileSystem().makeDirectory("/proc/muninn/a"), { code: "ENOENT" });
+});
+
+test("node: a directory's change time tells when it was moved", async (t) => {
+  const root = await mkdtemp(join(tmpdir(), "muninn-fs-"));
+  t.after(() => rm(root, { recursive: true }));
+  const files = new NodeFileSystem();
+  await files.makeDirectory(`${root}/a/block`);
+  const { changedMs: madeMs = Infinity } = await files.stat(`${root}/a/block`);
+  // The kernel dates files by a clock with ticks of up to 10 ms.
+  await sleep(30);
+  await files.rename(`${root}/a/block`, `${root}/block`);
+  assert.ok(((await files.stat(`${root}/block`)).changedMs ?? 0) > madeMs);
 });

@@ -10,6 +10,7 @@ import { ulidTimeMs } from "../../base/ulid.ts";
 import type { Bucket } from "../../objstore/bucket.ts";
 import type { BlockMeta } from "../../tsdb/block/block-meta.ts";
 import { openLocalBlock } from "../../tsdb/block/local-block.ts";
+import { STEP_BACK_MS } from "../bucket-time.ts";
 import { readDeletions, readFinishedDeletions } from "./deletions-store.ts";
 import { deletionsReaching } from "./pending-writes.ts";
 import type { SeriesDeletion } from "./series-deletions.ts";
@@ -48,16 +49,19 @@ export async function warnOfReturningSeries(upload: Upload, deps: Dependencies):
 }
 
 /**
- * The pending deletion that would delete samples of a block which was made after it, such as a backfill by promtool. Rejects if the
- * bucket is down.
+ * The pending deletion that would delete samples of a block which was made or moved in after it, such as a backfill by promtool.
+ * A block that was there before has the samples that the request means. Rejects if the bucket is down.
  */
 export async function deletionOfBackfill(
   { tenant, directory, meta }: Upload,
   { bucket, files, logger }: Dependencies,
 ): Promise<SeriesDeletion | undefined> {
   try {
+    const { changedMs = 0 } = await files.stat(directory);
+    // Another machine has dated the request. If the order is unclear, the samples are kept.
+    const arrivedByMs = Math.max(ulidTimeMs(meta.ulid), changedMs) + STEP_BACK_MS;
     const earlier = (await readDeletions(bucket, tenant)).filter(
-      ({ requestedAtMs }) => requestedAtMs < ulidTimeMs(meta.ulid),
+      ({ requestedAtMs }) => requestedAtMs < arrivedByMs,
     );
     return (await deletionsReaching(meta, earlier, () => openLocalBlock(files, directory))).at(-1);
   } catch (err) {
