@@ -101,9 +101,10 @@ test("a deletion waits for an ingester of the previous release, and its backfill
   assert.equal(await finish(), 202);
   await runAs(undefined);
   await pollUntil("the end", WAIT_MS, async () => (await finish()) === 204 || undefined, 200);
-  await pollUntil("the backfill to be accepted", WAIT_MS, async () => {
-    return (await distributor.push(TENANT, [series("wrong", 2)])).status === 200 || undefined;
-  });
+  await distributor.deliver(TENANT, [series("wrong", 2)]);
+  const exemplars = series("wrong", 2).samples;
+  const { status, body } = await distributor.push(TENANT, [{ ...series("wrong", 2), exemplars }]);
+  assert.match(`${status} ${body}`, /^400 .*exemplar-in-deleted-range/);
   await untilAges(querier, [2, 1]);
   await runAs(previous);
   await cluster.node("ingester-2").stop();

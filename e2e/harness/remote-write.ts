@@ -10,6 +10,8 @@ export interface Sample {
 export interface Series {
   readonly labels: Readonly<Record<string, string>> | readonly (readonly [string, string])[];
   readonly samples: readonly Sample[];
+  /** Without labels. */
+  readonly exemplars?: readonly Sample[];
   /** Encoded `Histogram` messages. */
   readonly histograms?: readonly Uint8Array[];
 }
@@ -17,7 +19,7 @@ export interface Series {
 /** The protobuf message, not compressed. Labels go out in the order given. */
 export function encodeWriteRequest(series: readonly Series[]): Uint8Array {
   const request = Writer.create();
-  for (const { labels, samples, histograms = [] } of series) {
+  for (const { labels, samples, exemplars = [], histograms = [] } of series) {
     request.uint32(tag(1, BYTES)).fork();
     const pairs = Array.isArray(labels) ? labels : Object.entries(labels);
     for (const [name, value] of pairs as readonly (readonly [string, string])[]) {
@@ -30,6 +32,12 @@ export function encodeWriteRequest(series: readonly Series[]): Uint8Array {
       request.uint32(tag(1, FIXED64)).double(value);
       // As text: a number cannot hold the edges of int64, and the writer does not take a bigint.
       request.uint32(tag(2, VARINT)).int64(String(timestampMs));
+      request.ldelim();
+    }
+    for (const { timestampMs, value } of exemplars) {
+      request.uint32(tag(3, BYTES)).fork();
+      request.uint32(tag(2, FIXED64)).double(value);
+      request.uint32(tag(3, VARINT)).int64(String(timestampMs));
       request.ldelim();
     }
     for (const message of histograms) request.uint32(tag(4, BYTES)).bytes(message);

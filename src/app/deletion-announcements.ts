@@ -16,8 +16,8 @@ export function deletionAnnouncer(
   { rings, rpc, pendingDeletions: local }: Needed,
 ): DeletionRoutesDependencies["announce"] {
   const ownId = local && instanceId("distributor", config, machine.hostName);
-  return async (tenant, added) => {
-    local?.learn(tenant, added);
+  return async (tenant, change) => {
+    local?.learn(tenant, change);
     const others = rings.distributor.view.members.filter(
       ({ instance, isAlive }) => isAlive && instance.id !== ownId,
     );
@@ -26,7 +26,7 @@ export function deletionAnnouncer(
       const peer = { component: "member", instanceId: id, address } as const;
       const client = connect(DELETION_CHANGE_CALLS, peer, rpc.clientOptions(), machine);
       try {
-        await client.deletionsChanged(tenant, added);
+        await client.deletionsChanged(tenant, change);
       } catch (err) {
         machine.logger.warn(
           { user: tenant, err },

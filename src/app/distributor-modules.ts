@@ -2,11 +2,13 @@
 import { instanceId } from "../cluster/ring-names.ts";
 import { healthyMembers, sharedUse } from "../cluster/ring-shares.ts";
 import { Distributor } from "../distributor/distributor.ts";
+import { ExemplarMetadataWriter } from "../distributor/exemplars-metadata/writer.ts";
 import { HaTracker } from "../distributor/ha-tracker/ha-tracker.ts";
 import { HA_TRACKER_DEFAULTS } from "../distributor/ha-tracker/options.ts";
 import { registerOtlpRoutes } from "../distributor/otlp/routes.ts";
 import { registerDistributorRoutes } from "../distributor/routes.ts";
 import type { Context } from "../process/context.ts";
+import { sendToLocal, sendToReplicas } from "../replication/push/exemplars-metadata.ts";
 import { RingWriters } from "../replication/ring-writers.ts";
 import type { WritersSource } from "../rpc/writers.ts";
 import { localWriters } from "../write/local-writers.ts";
@@ -39,6 +41,37 @@ export const distributorRingModules: readonly Module<Parts>[] = [
     return { part, start: async () => part.start(), stop: async () => part.stop() };
   }),
 ];
+
+export const exemplarMetadataWriterModule = module(
+  "exemplarMetadataWriter",
+  ["cluster", "rings", "exemplarMetadataClients", "pendingDeletions", "exemplarMetadataStore?"],
+  (
+    { config, machine, registry },
+    { cluster, rings, exemplarMetadataClients, pendingDeletions, exemplarMetadataStore },
+  ) => {
+    const { clock, slicer } = machine;
+    const timeout = { clock, remoteTimeoutMs: config.distributor.remoteTimeoutMs };
+    const send =
+      cluster.isSingleProcess && exemplarMetadataStore !== undefined
+        ? sendToLocal(exemplarMetadataStore, timeout)
+        : sendToReplicas({
+            ...timeout,
+            ring: rings.ingester,
+            clientFor: exemplarMetadataClients.ingesterFor,
+          });
+    const metadataRetentionMs = config.ingester.metadataRetainPeriodMs;
+    return {
+      part: new ExemplarMetadataWriter({
+        send,
+        clock,
+        slicer,
+        registry,
+        metadataRetentionMs,
+        deletions: pendingDeletions.history,
+      }),
+    };
+  },
+);
 
 function writersSource(
   { config, machine }: Context,
@@ -97,7 +130,7 @@ export const distributorModule = module(
         : withoutHaWhileMixed(limits, [rings.ingester, rings.distributor]),
       instanceLimits: () => limits.instanceLimits.distributor,
       ingesterLimits: () => limits.instanceLimits.ingester,
-      appender: parts.pendingDeletions,
+      appender: parts.pendingDeletions.appender,
       exemplarsAndMetadata: parts.exemplarMetadataWriter,
       healthyDistributors: () => healthyMembers(rings.distributor),
       sharedUse: parts.cluster.isSingleProcess

@@ -1,6 +1,6 @@
 /** The ingester, and what only a process with one has. */
 
-import { readDeletions } from "../blocks/deletions/deletions-store.ts";
+import { readDeletionHistory, readDeletions } from "../blocks/deletions/deletions-store.ts";
 import { sharesBucket } from "../bucket/open-bucket.ts";
 import { mustShareBucket } from "../bucket/shared-bucket.ts";
 import { instanceId, volumeFiles } from "../cluster/ring-names.ts";
@@ -96,6 +96,8 @@ export const ingesterModules: readonly Module<Parts>[] = [
         routesOf(DELETION_LIST_CALLS, {
           pendingDeletions: (tenant, signal) =>
             readDeletions(bucket.bucketFor("ingester"), tenant, signal),
+          deletionHistory: (tenant, signal) =>
+            readDeletionHistory(bucket.bucketFor("ingester"), tenant, signal),
         }),
       );
       const member = rings.ingesterMember(() => isBucketRead() && isFlushed(part));

@@ -8,7 +8,7 @@
 import type { Config } from "../config/config.ts";
 import type { Target } from "../config/targets.ts";
 import { appenderModule } from "./appender-module.ts";
-import { exemplarMetadataWriteModules } from "./exemplar-metadata-modules.ts";
+import { exemplarMetadataClientsModule } from "./exemplar-metadata-modules.ts";
 import type { Module } from "./module.ts";
 import { pagesModule } from "./pages-module.ts";
 import type { Parts } from "./parts.ts";
@@ -37,11 +37,12 @@ export async function loadModules(targets: readonly Target[]): Promise<readonly 
     identityModules,
     usageModule,
     ingester?.ingesterModules,
-    exemplarMetadataWriteModules,
+    exemplarMetadataClientsModule,
     distributor?.distributorRingModules,
     appenderModule,
     blockModules,
     distributor?.pendingDeletionsModule,
+    distributor?.exemplarMetadataWriterModule,
     distributor?.distributorModule,
     gateway?.storeGatewayModules,
     compactor?.compactorModules,

@@ -5,6 +5,7 @@ import type { CardinalityAnalysis } from "../api/cardinality-analysis.ts";
 import type { BucketIndexes } from "../blocks/bucket-indexes.ts";
 import type { DeletedTenants } from "../blocks/deleted-tenants.ts";
 import type { KnownDeletions } from "../blocks/deletions/known-deletions.ts";
+import type { DeletionChange } from "../blocks/deletions/series-deletions.ts";
 import type { ObjectStorage } from "../bucket/object-storage.ts";
 import type { Cluster } from "../cluster/cluster.ts";
 import type { Rings } from "../cluster/rings.ts";
@@ -12,10 +13,10 @@ import type { Rpc } from "../cluster/rpc.ts";
 import type { CompactorDependencies } from "../compactor/compactor.ts";
 import type { CompactorComponent } from "../compactor/component.ts";
 import type { Overrides } from "../config/overrides.ts";
+import type { DeletionLists } from "../distributor/deletion-lists.ts";
 import type { Distributor } from "../distributor/distributor.ts";
 import type { ExemplarMetadataSink } from "../distributor/exemplars-metadata/sink.ts";
 import type { HaTracker } from "../distributor/ha-tracker/ha-tracker.ts";
-import type { PendingDeletionsAppender } from "../distributor/pending-deletions.ts";
 import type { HttpServer } from "../http/server.ts";
 import type { ExemplarMetadataStore } from "../ingester/exemplars-metadata/store.ts";
 import type { Ingester } from "../ingester/ingester.ts";
@@ -43,6 +44,7 @@ import type { Sidecar } from "../sidecar/sidecar.ts";
 import type { StoreGatewayComponent } from "../store-gateway/component.ts";
 import type { Manifest } from "../tsdb/manifest.ts";
 import type { UsageRecorder } from "../usage/recorder.ts";
+import type { Appender } from "../write/appender.ts";
 import type { ObservedAppender } from "../write/observed-appender.ts";
 import type { Caches } from "./caches.ts";
 import type { TrafficGate } from "./traffic-gate.ts";
@@ -84,8 +86,13 @@ export interface Parts {
   /** Undefined: pairs are not followed. */
   readonly haTracker: HaTracker | undefined;
   readonly appender: ObservedAppender;
-  /** The appender of pushes. */
-  readonly pendingDeletions: PendingDeletionsAppender;
+  readonly pendingDeletions: {
+    /** The appender of pushes. */
+    readonly appender: Appender;
+    /** Also has the finished requests. */
+    readonly history: DeletionLists;
+    readonly learn: (tenant: string, change: DeletionChange) => void;
+  };
   readonly distributor: Distributor;
   readonly storeGatewayRing: RingMember;
   readonly storeGateway: StoreGatewayComponent;

@@ -1,9 +1,14 @@
-/** How a distributor learns of pending series deletions. It may have no bucket, and then asks an ingester. */
-import { readDeletions } from "../blocks/deletions/deletions-store.ts";
-import type { SeriesDeletion } from "../blocks/deletions/series-deletions.ts";
+/** How a distributor learns of series deletions. It may have no bucket, and then asks an ingester. */
+import { readDeletionHistory, readDeletions } from "../blocks/deletions/deletions-store.ts";
+import type { DeletionChange, SeriesDeletion } from "../blocks/deletions/series-deletions.ts";
+import { DeletionLists } from "../distributor/deletion-lists.ts";
 import { PendingDeletionsAppender } from "../distributor/pending-deletions.ts";
 import { servesReads } from "../ring/ring-view.ts";
-import { DELETION_CHANGE_CALLS, DELETION_LIST_CALLS } from "../rpc/calls/deletions.ts";
+import {
+  DELETION_CHANGE_CALLS,
+  DELETION_LIST_CALLS,
+  type DeletionLister,
+} from "../rpc/calls/deletions.ts";
 import { routesOf } from "../rpc/http/call.ts";
 import { poolOf } from "../rpc/http/rpc-pool.ts";
 import { moduleOf } from "./module.ts";
@@ -17,29 +22,39 @@ export const pendingDeletionsModule = moduleOf<Parts>()(
   ({ machine: { clock, random, logger } }, { appender, rings, rpc, bucket }) => {
     const pool = poolOf(DELETION_LIST_CALLS, "ingester", rpc.clientOptions, { clock });
     pool.follow(rings.ingester);
-    const askIngesters = async (tenant: string): Promise<readonly SeriesDeletion[]> => {
+    const askIngesters = async (
+      call: keyof DeletionLister,
+      tenant: string,
+    ): Promise<readonly SeriesDeletion[]> => {
       // Several at once, so that one that is down or runs 0.4.0 hides no request.
       const serving = rings.ingester.view.members.filter(servesReads);
       const first = random.uint32() % Math.max(1, serving.length);
       const asked = [...serving.slice(first), ...serving.slice(0, first)].slice(0, ASKED_MAX);
       return await Promise.any(
         asked.map(({ instance: { id: instanceId, address } }) =>
-          pool.clientFor({ instanceId, address }).pendingDeletions(tenant),
+          pool.clientFor({ instanceId, address })[call](tenant),
         ),
       );
     };
     const own = bucket?.bucketFor("querier");
-    const part = new PendingDeletionsAppender({
-      appender,
-      clock,
-      logger: logger.child({ component: "distributor" }),
-      read: own === undefined ? askIngesters : (tenant) => readDeletions(own, tenant),
-    });
+    const listsOf = (call: keyof DeletionLister, read: typeof readDeletions): DeletionLists =>
+      new DeletionLists({
+        clock,
+        logger: logger.child({ component: "distributor" }),
+        read: (tenant) => (own === undefined ? askIngesters(call, tenant) : read(own, tenant)),
+      });
+    const pending = listsOf("pendingDeletions", readDeletions);
+    const history = listsOf("deletionHistory", readDeletionHistory);
+    const learn = (tenant: string, { added = [], ended = [] }: DeletionChange): void => {
+      pending.learn(tenant, { added, ended });
+      history.learn(tenant, { added });
+    };
     rpc.serve(
       routesOf(DELETION_CHANGE_CALLS, {
-        deletionsChanged: async (tenant, added) => part.learn(tenant, added),
+        deletionsChanged: async (tenant, change) => learn(tenant, change),
       }),
     );
+    const part = { appender: new PendingDeletionsAppender({ appender, pending }), history, learn };
     return { part, stop: () => pool.close() };
   },
 );

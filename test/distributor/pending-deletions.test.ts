@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { SeriesDeletion } from "../../src/blocks/deletions/series-deletions.ts";
 import { defaultConfig } from "../../src/config/defaults.ts";
+import { DeletionLists } from "../../src/distributor/deletion-lists.ts";
 import { PendingDeletionsAppender } from "../../src/distributor/pending-deletions.ts";
 import type { WriteBatch } from "../../src/write/batch.ts";
 import { selectBytes } from "../../src/write/rows.ts";
@@ -37,8 +38,9 @@ function rig(read: () => Promise<readonly SeriesDeletion[]>) {
       { reason: "sample-out-of-order", count: 1, seriesIndex: last, timestampMs: 0 },
     ] as const;
   };
-  const deps = { appender: { append }, clock, read, logger: SILENT };
-  return { clock, stored, appender: new PendingDeletionsAppender(deps) };
+  const pending = new DeletionLists({ clock, read, logger: SILENT });
+  const appender = new PendingDeletionsAppender({ appender: { append }, pending });
+  return { clock, stored, pending, appender };
 }
 
 test("only the samples that a pending deletion names are refused, with the time of its end", async () => {
@@ -77,17 +79,29 @@ test("current samples cost no read, and a read that hangs delays late ones once"
 test("an announced request applies at once, to current samples too, and without the bucket", async () => {
   const first = Promise.withResolvers<SeriesDeletion[]>();
   const reads = [first.promise];
-  const { appender, clock } = rig(() => reads.pop() ?? Promise.reject(new Error("down")));
+  const { appender, pending, clock } = rig(() => reads.pop() ?? Promise.reject(new Error("down")));
   const reasonAt = async (ms: number) =>
     (await appender.append(batchOf({ wrong: [ms] }), limits))[0]?.reason;
   const earlier = reasonAt(2000);
-  appender.learn("t", [{ ...DELETION, maxTimeMs: clock.nowMs() }]);
+  pending.learn("t", { added: [{ ...DELETION, maxTimeMs: clock.nowMs() }] });
   // This read began before the request.
   first.resolve([]);
   await earlier;
   assert.equal(await reasonAt(2000), "sample-in-deleted-range");
   assert.equal(await reasonAt(clock.nowMs()), "sample-in-deleted-range");
   assert.equal(await reasonAt(clock.nowMs() + 1), "sample-out-of-order");
+});
+
+test("an announced end applies at once, also if the next read is slow", async () => {
+  const { appender, pending, stored, clock } = rig(() => new Promise(() => undefined));
+  const other = { ...DELETION, id: "01ARZ3NDEKTSV4RRFFQ69G5FAW", selectors: ["other"] };
+  pending.learn("t", { added: [DELETION, other] });
+  pending.learn("t", { ended: [DELETION.id] });
+  const [[refused]] = await Promise.all([
+    appender.append(batchOf({ wrong: [2000], other: [3000] }), limits),
+    clock.advance(500),
+  ]);
+  assert.deepEqual([refused?.count, [...stored[0]!.timestampsMs]], [1, [2000n]]);
 });
 
 test("a backlog waits for no further read once one has failed", async () => {

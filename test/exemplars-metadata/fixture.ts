@@ -2,11 +2,13 @@
 import { Registry } from "prom-client";
 import { OpError } from "../../src/base/errors.ts";
 import { DeletedTenants } from "../../src/blocks/deleted-tenants.ts";
+import { readDeletionHistory } from "../../src/blocks/deletions/deletions-store.ts";
 import {
   KNOWN_DELETIONS_DEFAULTS,
   KnownDeletions,
 } from "../../src/blocks/deletions/known-deletions.ts";
 import { defaultConfig } from "../../src/config/defaults.ts";
+import { DeletionLists } from "../../src/distributor/deletion-lists.ts";
 import type {
   ExemplarMetadataOutcome,
   PushedExemplar,
@@ -112,6 +114,11 @@ export class ExemplarMetadataFixture {
       send: sendToReplicas({ ring, clientFor, clock, remoteTimeoutMs: 2000 }),
       clock,
       registry: new Registry(),
+      deletions: new DeletionLists({
+        clock,
+        logger: SILENT,
+        read: (tenant) => readDeletionHistory(bucket, tenant),
+      }),
       metadataRetentionMs: 10 * MINUTE,
     });
     const known = { bucket, clock, logger: SILENT, limits: this.#source };

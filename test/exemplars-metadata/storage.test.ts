@@ -241,6 +241,22 @@ test("a series deletion hides exemplars, also after the compactor has finished i
   assert.deepEqual(await fixture.exemplars("t"), [shown("a", 3), shown("b", 2)]);
 });
 
+test("exemplars that a pending or finished series deletion would hide are refused", async () => {
+  const fixture = await ExemplarMetadataFixture.start(1, { adminApiEnabled: true });
+  const times = { minTimeMs: NOW_MS + 2, maxTimeMs: NOW_MS + 3, requestedAtMs: NOW_MS };
+  const deletion = { id: "01ARZ3NDEKTSV4RRFFQ69G5FAV", selectors: ["a"], ...times };
+  await changeDeletions(fixture.bucket, "t", () => [deletion]);
+  for (const isFinished of [false, true]) {
+    if (isFinished) await finishDeletions(fixture.bucket, "t", [deletion], NOW_MS + 10);
+    await fixture.clock.advance(2 * MINUTE);
+    const pushed = [at("a", 1), at("a", 2), at("a", 3), at("a", 4), at("b", 2)];
+    const { refusals, exemplarsWritten } = await fixture.push("t", pushed);
+    assert.match(refusals[0]?.text ?? "", /^rejected 2 exemplars.*exemplar-in-deleted-range/);
+    assert.equal(exemplarsWritten, 3);
+    assert.deepEqual(await fixture.exemplars("t"), [shown("a", 1), shown("a", 4), shown("b", 2)]);
+  }
+});
+
 /** The format of docs/internals/formats/exemplars-metadata.md. */
 const SEGMENT = [
   "4d554e494e57414c010000000100000000000000fd3ff2a2",

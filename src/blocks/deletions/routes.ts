@@ -20,7 +20,12 @@ import {
   readFinishedDeletions,
 } from "./deletions-store.ts";
 import type { KnownDeletions } from "./known-deletions.ts";
-import { misdated, misdatedText, type SeriesDeletion } from "./series-deletions.ts";
+import {
+  type DeletionChange,
+  misdated,
+  misdatedText,
+  type SeriesDeletion,
+} from "./series-deletions.ts";
 
 /** Each is looked at by every query of the tenant that touches its time. */
 const PENDING_MAX = 1000;
@@ -37,7 +42,7 @@ export interface DeletionRoutesDependencies {
   /** What the queries of this process leave out. */
   readonly deletions: KnownDeletions;
   /** Tells the distributors that the list has changed. It has a deadline, and never rejects. */
-  readonly announce: (tenant: string, added: readonly SeriesDeletion[]) => Promise<void>;
+  readonly announce: (tenant: string, change: DeletionChange) => Promise<void>;
   readonly limits: { forTenant(tenant: string): Limits };
   readonly clock: Clock;
   readonly random: Random;
@@ -103,7 +108,7 @@ async function deleteSeries(
   });
   deletions.learn(tenant, all);
   // A script may push corrected samples as soon as it has the response.
-  await deps.announce(tenant, [deletion]);
+  await deps.announce(tenant, { added: [deletion] });
   // A header, because clients expect Prometheus' 204, which has no body.
   reply.header("X-Muninn-Deletion-Id", deletion.id);
   logger.info(
@@ -134,7 +139,7 @@ async function finishDeletion(
     if (!(await readFinishedDeletions(bucket, tenant)).some((one) => one.id === id))
       throw badData(`invalid parameter "id": the tenant has no series deletion ${quoteGo(id)}`);
     deletions.learn(tenant, list);
-    return await deps.announce(tenant, []);
+    return await deps.announce(tenant, { ended: [id] });
   }
   reply.code(202);
   if (pending.isFinal) return;

@@ -22,6 +22,13 @@ export interface SeriesDeletion {
   readonly isFinal?: boolean;
 }
 
+/** What has just changed in a tenant's pending requests. */
+export interface DeletionChange {
+  readonly added?: readonly SeriesDeletion[];
+  /** IDs. */
+  readonly ended?: readonly string[];
+}
+
 /** What the object says. */
 export interface DeletionList {
   readonly deletions: readonly SeriesDeletion[];

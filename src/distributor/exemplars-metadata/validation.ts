@@ -1,5 +1,6 @@
 /** Checks exemplars and metadata against a tenant's limits, and words the errors. */
 import { compareText } from "../../base/text-order.ts";
+import type { DeletedIntervals } from "../../blocks/deletions/deleted-intervals.ts";
 import {
   type Exemplar,
   type MetricMetadata,
@@ -52,6 +53,11 @@ const PROBLEMS = {
     reason: "exemplar_too_old",
     text: () => "the exemplar's timestamp is too far in the past",
     flag: "validation.past-grace-period",
+  },
+  "exemplar-in-deleted-range": {
+    kind: "exemplars",
+    reason: "exemplar_in_deleted_range",
+    text: () => "a series deletion hides the exemplars of this time, also after it has ended",
   },
   "max-exemplars-per-series-per-request": {
     kind: "exemplars",
@@ -142,13 +148,15 @@ function exampleOf(item: Pick<Exemplar, "series"> | MetricMetadata): string {
 export class ExemplarValidator {
   readonly #limits: Limits;
   readonly #nowMs: number;
+  readonly #deleted: DeletedIntervals;
   readonly #rejections: Rejections;
   readonly #perSeries = new Map<string, number>();
   #last: { readonly bytes: Uint8Array; readonly series: string } | undefined;
 
-  constructor(limits: Limits, nowMs: number, rejections: Rejections) {
+  constructor(limits: Limits, nowMs: number, deleted: DeletedIntervals, rejections: Rejections) {
     this.#limits = limits;
     this.#nowMs = nowMs;
+    this.#deleted = deleted;
     this.#rejections = rejections;
   }
 
@@ -162,7 +170,11 @@ export class ExemplarValidator {
     const sorted = areTooLong(labels)
       ? undefined
       : labels.toSorted((a, b) => compareText(a.name, b.name));
-    const problem = labelsProblem(sorted) ?? this.#timeProblem(timestampMs) ?? this.#count(series);
+    const problem =
+      labelsProblem(sorted) ??
+      this.#timeProblem(timestampMs) ??
+      this.#deletionProblem(series, timestampMs) ??
+      this.#count(series);
     if (problem === undefined) {
       return { series, timestampMs, value, labels: packLabels(sorted ?? []) };
     }
@@ -178,6 +190,12 @@ export class ExemplarValidator {
     }
     const oldestMs = this.#nowMs - pastGracePeriodMs - outOfOrderTimeWindowMs;
     return pastGracePeriodMs > 0 && timestampMs < oldestMs ? "exemplar-too-far-in-past" : undefined;
+  }
+
+  #deletionProblem(series: string, timestampMs: number): ProblemId | undefined {
+    const isDeleted =
+      !this.#deleted.areNone && this.#deleted.reaches(unpackLabels(series), timestampMs);
+    return isDeleted ? "exemplar-in-deleted-range" : undefined;
   }
 
   #count(series: string): ProblemId | undefined {

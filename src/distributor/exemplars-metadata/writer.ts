@@ -1,13 +1,16 @@
 import type { Registry } from "prom-client";
 import { pushAll } from "../../base/arrays.ts";
 import type { Clock } from "../../base/clock.ts";
+import { overlaps } from "../../base/time-range.ts";
 import { TimeSlicer } from "../../base/time-slicer.ts";
 import { inSteps, type RequestBudget, type Work } from "../../base/work.ts";
+import { DeletedIntervals } from "../../blocks/deletions/deleted-intervals.ts";
 import type { Exemplar, MetricMetadata } from "../../model/exemplars-metadata.ts";
 import type { Limits } from "../../model/limits.ts";
 import type { BatchOutcome, SendBatch } from "../../replication/push/exemplars-metadata.ts";
 import { hashText } from "../../ring/hash-text.ts";
 import { BATCH_TYPE, BatchWriter } from "../../wire/exemplar-metadata-batch.ts";
+import type { DeletionLists } from "../deletion-lists.ts";
 import {
   type ExemplarMetadataWriterMetrics,
   newExemplarMetadataWriterMetrics,
@@ -26,6 +29,8 @@ export interface ExemplarMetadataWriterDependencies {
   readonly clock: Clock;
   readonly registry: Registry;
   readonly slicer?: TimeSlicer | undefined;
+  /** Pending and finished ones, since both hide exemplars. */
+  readonly deletions: DeletionLists;
   /** The ingesters' `metadata_retain_period`; 0: unlimited. */
   readonly metadataRetentionMs: number;
 }
@@ -88,7 +93,9 @@ export class ExemplarMetadataWriter implements ExemplarMetadataSink {
 
   async #storeExemplars(push: Push, pushed: readonly PushedExemplar[]): Promise<number> {
     const { limits, rejections } = push;
-    const validator = new ExemplarValidator(limits, this.#deps.clock.nowMs(), rejections);
+    if (pushed.length === 0) return 0;
+    const deleted = await this.#deletedOf(push, pushed);
+    const validator = new ExemplarValidator(limits, this.#deps.clock.nowMs(), deleted, rejections);
     const check = (one: PushedExemplar): Valid<Exemplar> | undefined => {
       const item = validator.check(one);
       return item && { item, token: one.token, sizeBytes: item.series.length };
@@ -99,6 +106,18 @@ export class ExemplarMetadataWriter implements ExemplarMetadataSink {
       written += batch.length;
     });
     return written;
+  }
+
+  async #deletedOf(
+    { tenant, limits }: Push,
+    pushed: readonly PushedExemplar[],
+  ): Promise<DeletedIntervals> {
+    const { deletions } = this.#deps;
+    const minTimeMs = pushed.reduce((min, one) => Math.min(min, one.timestampMs), Infinity);
+    const all = minTimeMs <= deletions.lateMs(tenant) ? await deletions.of(tenant, limits) : [];
+    return new DeletedIntervals(
+      all.filter((one) => overlaps(one, { minTimeMs, maxTimeMs: Infinity })),
+    );
   }
 
   async #storeMetadata(push: Push, pushed: readonly MetricMetadata[]): Promise<number> {

@@ -1,6 +1,6 @@
 /** The calls about series deletions. */
 import * as z from "zod";
-import type { SeriesDeletion } from "../../blocks/deletions/series-deletions.ts";
+import type { DeletionChange, SeriesDeletion } from "../../blocks/deletions/series-deletions.ts";
 import type { Calls } from "../http/call.ts";
 import { jsonRequest, jsonResponse, NO_CONTENT, TENANT_ONLY } from "../http/codecs.ts";
 
@@ -31,6 +31,8 @@ export const DELETION_CALLS: Calls<DeletionConfirmer> = {
 /** For distributors without a bucket. */
 export interface DeletionLister {
   pendingDeletions(tenant: string, signal?: AbortSignal): Promise<readonly SeriesDeletion[]>;
+  /** Pending and finished ones. */
+  deletionHistory(tenant: string, signal?: AbortSignal): Promise<readonly SeriesDeletion[]>;
 }
 
 const deletion = z.object({
@@ -50,15 +52,18 @@ export const DELETION_LIST_CALLS: Calls<DeletionLister> = {
     request: TENANT_ONLY,
     response: jsonResponse<readonly SeriesDeletion[]>(z.array(deletion)),
   },
+  deletionHistory: {
+    path: "ingester/deletion-history",
+    operation: "/muninn.Ingester/DeletionHistory",
+    timeoutMs: 5_000,
+    request: TENANT_ONLY,
+    response: jsonResponse<readonly SeriesDeletion[]>(z.array(deletion)),
+  },
 };
 
 /** A distributor, as the route that changes a tenant's list calls it. */
 export interface DeletionListener {
-  deletionsChanged(
-    tenant: string,
-    added: readonly SeriesDeletion[],
-    signal?: AbortSignal,
-  ): Promise<void>;
+  deletionsChanged(tenant: string, change: DeletionChange, signal?: AbortSignal): Promise<void>;
 }
 
 export const DELETION_CHANGE_CALLS: Calls<DeletionListener> = {
@@ -67,7 +72,9 @@ export const DELETION_CHANGE_CALLS: Calls<DeletionListener> = {
     operation: "/muninn.Distributor/DeletionsChanged",
     // After this, a distributor that is cut off from the caller reads the list again by itself.
     timeoutMs: 5_000,
-    request: jsonRequest<readonly SeriesDeletion[]>(z.array(deletion)),
+    request: jsonRequest<DeletionChange>(
+      z.object({ added: z.array(deletion).default([]), ended: ids.default([]) }),
+    ),
     response: NO_CONTENT,
   },
 };

@@ -53,6 +53,7 @@ const ADVICE: ReadonlyMap<string, Advice> = new Map(
     "duplicate-label-names": FIX_SENDER,
     "exemplar-too-far-in-future": { limits: ["creation_grace_period"] },
     "exemplar-too-far-in-past": { limits: ["past_grace_period"] },
+    "exemplar-in-deleted-range": { text: "Send corrected samples without their exemplars." },
     "exemplar-labels-too-long": FIX_SENDER,
     "exemplar-labels-invalid": FIX_SENDER,
     "exemplar-timestamp-invalid": FIX_SENDER,
