@@ -56,11 +56,11 @@ export class Cleaner {
     const review = await this.#confirmedReview(tenant, signal);
     if (review.kind === "tenant") {
       const { plan, holds } = await verifiedPlan(tenant, review, this.#deps, budget, signal);
-      const { confirmed, doubts } = await this.#confirmRequests(tenant, plan, signal);
-      this.#holds.set(tenant, { ...holds, doubts: [...holds.doubts, ...doubts] });
+      const { confirmed, pauseReasons } = await this.#confirmRequests(tenant, plan, signal);
+      this.#holds.set(tenant, { ...holds, pauseReasons: [...holds.pauseReasons, ...pauseReasons] });
       this.reports.note(tenant, {
         ...review,
-        plan: { ...plan, doubts: [...plan.doubts, ...doubts] },
+        plan: { ...plan, pauseReasons: [...plan.pauseReasons, ...pauseReasons] },
       });
       await this.#cleanBlocks(tenant, { ...review, plan }, signal);
       const hasDeleted = plan.deletes.length > 0;
@@ -85,7 +85,7 @@ export class Cleaner {
 
   /** As the tenant's last cleanup here found them. */
   holdsOf(tenant: string): Holds {
-    return this.#holds.get(tenant) ?? { pending: [], doubts: [] };
+    return this.#holds.get(tenant) ?? { pending: [], pauseReasons: [] };
   }
 
   /** Of a tenant that is somebody else's now. */
@@ -137,19 +137,22 @@ export class Cleaner {
     tenant: string,
     { erased, policy }: DeletionPlan,
     signal: AbortSignal,
-  ): Promise<{ readonly confirmed: readonly string[]; readonly doubts: readonly PauseReason[] }> {
+  ): Promise<{
+    readonly confirmed: readonly string[];
+    readonly pauseReasons: readonly PauseReason[];
+  }> {
     const due = erased.filter(({ isFinal }) => !isFinal).map(({ id }) => id);
     const { deletions: pending } =
       due.length > 0 ? await finalizeDeletions(this.#deps.bucket, tenant, due) : policy;
     const ids = pending.filter(({ isFinal }) => isFinal).map(({ id }) => id);
     const awaited = ids.length > 0 ? await this.#deps.awaitedIngesters(tenant, ids, signal) : [];
-    const doubts = awaited.map(
+    const pauseReasons = awaited.map(
       (who): PauseReason => ({
         reason: "ingester",
         message: `series deletion ${ids[0]} waits for ${who}`,
       }),
     );
-    return { confirmed: awaited.length === 0 ? ids : [], doubts };
+    return { confirmed: awaited.length === 0 ? ids : [], pauseReasons };
   }
 
   /** Lists the bucket again, because an ingester may have uploaded the samples just before it confirmed. */
@@ -173,7 +176,11 @@ export class Cleaner {
     const isReady = ({ after }: DeleteAction): boolean => after.every((ulid) => gone.has(ulid));
     for (const action of review.plan.deletes) {
       // A rule that is corrected now saves what is left.
-      if (limits.forTenant(tenant) !== review.limits || limits.doubt !== review.limitsDoubt) return;
+      if (
+        limits.forTenant(tenant) !== review.limits ||
+        limits.pauseReason !== review.limitsPauseReason
+      )
+        return;
       try {
         if (!isReady(action)) continue;
         if (await this.#executor.apply(tenant, action, signal)) gone.add(action.ulid);

@@ -204,7 +204,7 @@ export class Compactor {
     for await (const [tenant, action] of planUsageExpiry(bucket, times, isKept, signal)) {
       await executor.apply(tenant, action, signal);
     }
-    if (ownership.ownsTenant(DISK_RECORDS) && this.#deps.limits.doubt === undefined) {
+    if (ownership.ownsTenant(DISK_RECORDS) && this.#deps.limits.pauseReason === undefined) {
       for await (const action of planDiskRecordExpiry(bucket, times, signal)) {
         await executor.apply("", action, signal);
       }
@@ -245,9 +245,9 @@ export class Compactor {
   /** What there is to do for a tenant now, whoever does it. Rejects with what the bucket threw. */
   async plannedJobs(tenant: string): Promise<TenantJobs> {
     const review = await this.#review(tenant);
-    const { pending = [], doubts = [] } = "plan" in review ? review.plan : {};
+    const { pending = [], pauseReasons = [] } = "plan" in review ? review.plan : {};
     if (review.kind !== "tenant")
-      return { jobs: [], ofTheFuture: [], damaged: [], notToCompact: [], pending, doubts };
+      return { jobs: [], ofTheFuture: [], damaged: [], notToCompact: [], pending, pauseReasons };
     const { plan, inventory } = review;
     const { ownership } = this.#deps;
     const holds = this.#cleaner.holdsOf(tenant);
@@ -261,7 +261,7 @@ export class Compactor {
       damaged: inventory.damaged,
       notToCompact: [...inventory.notToCompact],
       pending: [...pending, ...holds.pending.filter(({ ulid }) => due.has(ulid))],
-      doubts: [...doubts, ...holds.doubts],
+      pauseReasons: [...pauseReasons, ...holds.pauseReasons],
     };
   }
 
@@ -307,8 +307,8 @@ export class Compactor {
     try {
       const review = await this.#idle.compaction.visit(tenant, signal, () => this.#review(tenant));
       if (review?.kind !== "tenant") return { hasFailed: false, hasMore: false };
-      const { compaction, policy, doubts } = review.plan;
-      const corrupt = doubts.find(({ reason }) => reason === "series-deletions");
+      const { compaction, policy, pauseReasons } = review.plan;
+      const corrupt = pauseReasons.find(({ reason }) => reason === "series-deletions");
       if (corrupt !== undefined) throw new Error(corrupt.message);
       const jobs = compaction.jobs.filter(
         (job) => this.#isOurs(tenant, job) && !tried.has(`${tenant}/${job.key}`),
@@ -350,7 +350,7 @@ export class Compactor {
     const { bucket, logger, ownership } = this.#deps;
     const { signal } = this.#stopping;
     const migration = new Migration(bucket, new Executor(this.#deps), tenant, signal);
-    const nowMs = (times.doubt === undefined ? times.bucketNowMs : undefined) ?? -Infinity;
+    const nowMs = (times.pauseReason === undefined ? times.bucketNowMs : undefined) ?? -Infinity;
     const dropBeforeMs = nowMs - this.#options.deletionDelayMs;
     const results: boolean[] = [];
     let doneCount = 0;

@@ -135,7 +135,7 @@ export class IdleTenants {
   #inputsOf(tenant: string): unknown[] {
     const { limits, deletedTenants } = this.#deps;
     const markedAtMs = deletedTenants?.markedAtMs(tenant);
-    return [limits.forTenant(tenant), limits.doubt, markedAtMs];
+    return [limits.forTenant(tenant), limits.pauseReason, markedAtMs];
   }
 
   async #fingerprintOf(tenant: string, isLarge: boolean, signal: AbortSignal): Promise<string> {
@@ -152,8 +152,8 @@ export class IdleTenants {
 
 /** Reports whether the tenant has work now, or something that time alone turns into work, such as an unfinished upload. */
 function hasWork({ plan, inventory, times }: TenantReview, firstLevelWaitMs: number): boolean {
-  const { unmarks, marks, repairs, deletes, partial, doubts, policy, compaction } = plan;
-  const lists = [unmarks, marks, repairs, deletes, partial, doubts, policy.deletions];
+  const { unmarks, marks, repairs, deletes, partial, pauseReasons, policy, compaction } = plan;
+  const lists = [unmarks, marks, repairs, deletes, partial, pauseReasons, policy.deletions];
   return (
     [...lists, compaction.jobs].some(({ length }) => length > 0) ||
     plan.pending.some(({ heldBy }) => heldBy !== undefined) ||

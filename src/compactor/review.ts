@@ -7,7 +7,7 @@ import type { Limits, LimitsSource } from "../model/limits.ts";
 import type { Bucket } from "../objstore/bucket.ts";
 import type { Times } from "./deletion/clock-check.ts";
 import type { MarkAges } from "./deletion/mark-ages.ts";
-import { misdatedDoubt } from "./deletion/misdated.ts";
+import { misdatedPauseReason } from "./deletion/misdated.ts";
 import { type DeletionPlan, planDeletions } from "./deletion/planner.ts";
 import { readTenantDeletion, type StoredTenantDeletion } from "./deletion/tenant-mark.ts";
 import { planTenantDeletion, type TenantDeletionPlan } from "./deletion/tenant-planner.ts";
@@ -18,7 +18,7 @@ import { planOptionsOf } from "./policy.ts";
 export interface ReviewDependencies {
   readonly bucket: Bucket;
   readonly inventories: Inventories;
-  readonly limits: Pick<LimitsSource, "forTenant" | "doubt">;
+  readonly limits: Pick<LimitsSource, "forTenant" | "pauseReason">;
   readonly times: { read(signal: AbortSignal): Promise<Times> };
   /** Absent where nothing is deleted. */
   readonly markAges?: MarkAges;
@@ -33,7 +33,7 @@ export interface TenantReview {
   readonly times: Times;
   /** As they were when it was planned. */
   readonly limits: Limits;
-  readonly limitsDoubt: string | undefined;
+  readonly limitsPauseReason: string | undefined;
 }
 
 export type Review =
@@ -96,9 +96,11 @@ export async function reviewTenant(
       isLosslessHeld: (deps.oldMembers?.().length ?? 0) > 0,
     },
     partialDelayMs: limits.compactorPartialBlockDeletionDelayMs,
-    limitsDoubt: deps.limits.doubt,
-    deletionsDoubt: isKnown
-      ? (misdatedDoubt(tenant, deletions, times) ?? finishFault ?? inventory.index.uploadEndsFault)
+    limitsPauseReason: deps.limits.pauseReason,
+    deletionsPauseReason: isKnown
+      ? (misdatedPauseReason(tenant, deletions, times) ??
+        finishFault ??
+        inventory.index.uploadEndsFault)
       : deletions,
     areDeletionsKnown: isKnown,
   };
@@ -109,7 +111,7 @@ export async function reviewTenant(
     plan: planDeletions({ ...inventory, marks }, settings, times),
     times,
     limits,
-    limitsDoubt: settings.limitsDoubt,
+    limitsPauseReason: settings.limitsPauseReason,
   };
 }
 

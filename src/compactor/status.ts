@@ -68,7 +68,7 @@ export interface TenantJobs {
   readonly damaged: readonly DamagedBlock[];
   readonly notToCompact: readonly string[];
   readonly pending: readonly PendingDeletion[];
-  readonly doubts: readonly PauseReason[];
+  readonly pauseReasons: readonly PauseReason[];
 }
 
 export function viewOf({ kind, key, minTimeMs, maxTimeMs, blocks }: Job): JobView {

@@ -142,7 +142,7 @@ export class Overrides implements LimitsSource {
     return this.#shardSizes.digest;
   }
 
-  get doubt(): string | undefined {
+  get pauseReason(): string | undefined {
     const [error] = this.#errors;
     if (error !== undefined) return `the runtime configuration failed to reload: ${error}`;
     if (this.#held !== undefined) return "a change of the runtime configuration is held back";

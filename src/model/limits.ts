@@ -31,5 +31,5 @@ export interface LimitsSource {
   /** Grows whenever any tenant's limits may have changed: caches of validation results compare it. */
   readonly version: number;
   /** Why the limits may not be the intended ones. Nothing expires while this is set. */
-  readonly doubt?: string | undefined;
+  readonly pauseReason?: string | undefined;
 }

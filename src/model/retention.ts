@@ -28,6 +28,6 @@ export function longestRetentionMs(limits: RetentionLimits): number {
 
 /** Older samples of the tenant are not missed, because they would be gone anyway. */
 export function keptSinceMs(limits: LimitsSource, tenant: string, nowMs: number): number {
-  if (limits.doubt !== undefined) return -Infinity;
+  if (limits.pauseReason !== undefined) return -Infinity;
   return nowMs - longestRetentionMs(limits.forTenant(tenant));
 }

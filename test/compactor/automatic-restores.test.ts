@@ -104,12 +104,15 @@ for (const [fault, spoil] of Object.entries(DISTRUSTED)) {
       await settle(tenant, 4, compactor);
       assert.deepEqual(await ulids(tenant), isMarked ? [] : [successor]);
       assert.deepEqual(await ulids(tenant, true), [...sources, successor].toSorted());
-      const doubts = compactor.status.deletions[0]?.doubts ?? [];
+      const pauseReasons = compactor.status.deletions[0]?.pauseReasons ?? [];
       assert.deepEqual(
-        doubts.map(({ reason }) => reason),
+        pauseReasons.map(({ reason }) => reason),
         ["restore"],
       );
-      assert.match(doubts[0]?.message ?? "", new RegExp(`undo the tombstones of ${successor}`));
+      assert.match(
+        pauseReasons[0]?.message ?? "",
+        new RegExp(`undo the tombstones of ${successor}`),
+      );
 
       await tenant.bucket.delete(key);
       await settle(tenant, 4, compactor);
@@ -167,10 +170,10 @@ for (const [edit, apply] of Object.entries(EDITS)) {
       await settle(tenant, 4, compactor);
       assert.equal((await ulids(tenant)).includes(source), false);
       assert.ok((await ulids(tenant, true)).includes(source));
-      const doubt = compactor.status.deletions[0]?.doubts.find(
+      const pauseReason = compactor.status.deletions[0]?.pauseReasons.find(
         ({ reason }) => reason === "restore",
       );
-      assert.match(doubt?.message ?? "", new RegExp(`undo the ${edit} of ${last}`));
+      assert.match(pauseReason?.message ?? "", new RegExp(`undo the ${edit} of ${last}`));
     });
   }
 }
@@ -254,7 +257,7 @@ test("every block whose mark a restore would undo is kept and named", async () =
   const compactor = tenant.compactor();
   await settle(tenant, 4, compactor);
   assert.deepEqual(await ulids(tenant, true), [source, ...shards].toSorted());
-  const message = compactor.status.deletions[0]?.doubts[0]?.message;
+  const message = compactor.status.deletions[0]?.pauseReasons[0]?.message;
   assert.deepEqual(
     shards.map((shard) => message?.includes(shard)),
     [true, true],
@@ -302,10 +305,13 @@ for (const [fault, spoil] of Object.entries(LOST)) {
       const index = await readBucketIndex(tenant.bucket, TENANT);
       assert.ok(index?.blocks.some(({ ulid }) => ulid === source));
       assert.ok(index?.deletionMarks.some(({ ulid }) => ulid === source));
-      const doubt = compactor.status.deletions[0]?.doubts.find(
+      const pauseReason = compactor.status.deletions[0]?.pauseReasons.find(
         ({ reason }) => reason === "restore",
       );
-      assert.match(doubt?.message ?? "", new RegExp(`${spoilt}.*undo the ${edit} of ${edited}`));
+      assert.match(
+        pauseReason?.message ?? "",
+        new RegExp(`${spoilt}.*undo the ${edit} of ${edited}`),
+      );
     });
   }
 }
@@ -320,7 +326,7 @@ test("a series deletion that waits for a no-compact block is reported", async ()
   assert.equal(compactor.status.deletions.length, 0);
   await deleteSeries(tenant, '{job="a"}', 0, DAY_MS);
   await compactor.clean();
-  const [doubt] = compactor.status.deletions[0]?.doubts ?? [];
-  assert.equal(doubt?.reason, "no-compact");
-  assert.match(doubt?.message ?? "", new RegExp(block));
+  const [pauseReason] = compactor.status.deletions[0]?.pauseReasons ?? [];
+  assert.equal(pauseReason?.reason, "no-compact");
+  assert.match(pauseReason?.message ?? "", new RegExp(block));
 });

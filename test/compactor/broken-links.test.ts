@@ -70,7 +70,7 @@ for (const path of [LINKED, MARKER, ...FILES.map((name) => `${LINKED}/${name}`)]
     const ulids = (blocks: readonly { ulid: string }[] = []) => blocks.map((block) => block.ulid);
     assert.deepEqual(ulids(inventory.index.blocks), [OTHER]);
     assert.deepEqual(ulids(inventory.index.damagedBlocks), [LINKED]);
-    assert.match(plan.doubts[0]!.message, /symbolic link/);
+    assert.match(plan.pauseReasons[0]!.message, /symbolic link/);
     await restore();
     assert.deepEqual(ulids((await review()).inventory.index.blocks), [LINKED, OTHER]);
   });

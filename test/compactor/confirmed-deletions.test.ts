@@ -51,7 +51,7 @@ test("a request is final after a day, and waits for an ingester that is down [sl
   await runFor(tenant, compactor, 2 * DAY_MS, DAY_MS);
   assert.deepEqual([...(await pending(tenant))], [[ID, true]]);
   const message = `series deletion ${ID} waits for ingester-2 (no connection)`;
-  assert.deepEqual(compactor.status.deletions[0]?.doubts, [{ reason: "ingester", message }]);
+  assert.deepEqual(compactor.status.deletions[0]?.pauseReasons, [{ reason: "ingester", message }]);
   tenant.awaitedIngesters = async () => [];
   await compactor.clean();
   assert.equal((await pending(tenant)).size, 0);

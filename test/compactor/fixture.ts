@@ -55,7 +55,7 @@ export class TestTenant {
   readonly #random = new SeededRandom(7);
   options = OPTIONS;
   logger: Logger = SILENT;
-  limitsDoubt: string | undefined;
+  limitsPauseReason: string | undefined;
   /** Members that cannot read lossless copies. */
   oldMembers: readonly string[] = [];
   /** Those that have not confirmed the final series deletions. */
@@ -100,7 +100,7 @@ export class TestTenant {
   /** A compactor with nothing but the bucket and its disk. */
   compactor(files = new MemoryFileSystem(), bucket = this.bucket): Compactor {
     const deps = { bucket, clock: this.wallClock, logger: this.logger };
-    const doubt = () => this.limitsDoubt;
+    const pauseReason = () => this.limitsPauseReason;
     const runner = new JobRunner(OPTIONS.directory, {
       ...deps,
       files,
@@ -113,8 +113,8 @@ export class TestTenant {
       metrics: compactorMetrics(new Registry()),
       limits: {
         forTenant: () => this.limits,
-        get doubt() {
-          return doubt();
+        get pauseReason() {
+          return pauseReason();
         },
       },
       oldMembers: () => this.oldMembers,

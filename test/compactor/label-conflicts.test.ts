@@ -26,10 +26,10 @@ async function compacted(): Promise<TestTenant> {
 /** Whether queries warn, and whether the compactor's page reports it. */
 async function reported(tenant: TestTenant): Promise<boolean[]> {
   const { warnings = [] } = await blocksQueryable(tenant).select(TENANT, DAY);
-  const { doubts } = await tenant.compactor().plannedJobs(TENANT);
+  const { pauseReasons } = await tenant.compactor().plannedJobs(TENANT);
   return [
     warnings.some((warning) => /other external labels/.test(warning)),
-    doubts.some(({ reason }) => reason === "labels"),
+    pauseReasons.some(({ reason }) => reason === "labels"),
   ];
 }
 

@@ -65,11 +65,11 @@ test("a deletion outside the time of a copy changes no result while downsampling
 test("nothing is downsampled while the tenant's settings are unknown", async () => {
   const tenant = new TestTenant();
   tenant.limits = { ...tenant.limits, compactorDownsamplingEnabled: true };
-  tenant.limitsDoubt = "the runtime file is empty";
+  tenant.limitsPauseReason = "the runtime file is empty";
   await uploadHours(tenant);
   await tenant.compactUntil(3);
   assert.equal((await tenant.blocks()).length, 1);
-  tenant.limitsDoubt = undefined;
+  tenant.limitsPauseReason = undefined;
   await settle(tenant, 2);
   assert.equal((await tenant.blocks()).length, 2);
 });

@@ -73,8 +73,8 @@ test("retention counts from the last sample, and waits while the index cannot be
   });
   await settle(tenant);
   assert.deepEqual(await liveCounts(tenant), { [A]: 120, [B]: 120 });
-  const { doubts } = await tenant.compactor().plannedJobs(TENANT);
-  assert.match(doubts[0]?.message ?? "", /time range/);
+  const { pauseReasons } = await tenant.compactor().plannedJobs(TENANT);
+  assert.match(pauseReasons[0]?.message ?? "", /time range/);
   denied.mock.restore();
   await settle(tenant);
   assert.deepEqual(await liveCounts(tenant), { [A]: 60, [B]: 120 });

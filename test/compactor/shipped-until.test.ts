@@ -122,16 +122,22 @@ test("a corrupt record of deleted uploads is kept and pauses deletion, until ver
     await compactor.clean();
     assert.deepEqual(await tenant.bucket.get(ENDS, 1000), bytes);
     const index = must(await readBucketIndex(tenant.bucket, TENANT), "it was cleaned");
-    const doubts = compactor.status.deletions.flatMap((one) => one.doubts.map((d) => d.message));
-    return { ends: index.markedUploads, fault: index.uploadEndsFault, doubts };
+    const pauseReasons = compactor.status.deletions.flatMap((one) =>
+      one.pauseReasons.map((d) => d.message),
+    );
+    return { ends: index.markedUploads, fault: index.uploadEndsFault, pauseReasons };
   };
   const fault = `${ENDS} is corrupt or has an unknown version; restore or remove it`;
   for (const corrupt of ["{", '{"version":2}']) {
-    assert.deepEqual(await clean(text(corrupt)), { ends: undefined, fault, doubts: [fault] });
+    assert.deepEqual(await clean(text(corrupt)), { ends: undefined, fault, pauseReasons: [fault] });
   }
   const stored = await readFile(new URL("../sidecar/testdata/uploads-v1.json", import.meta.url));
   const ends = [{ labels: { site: "eu" }, untilMs: 1_700_000_000_000 }];
-  assert.deepEqual(await clean(new Uint8Array(stored)), { ends, fault: undefined, doubts: [] });
+  assert.deepEqual(await clean(new Uint8Array(stored)), {
+    ends,
+    fault: undefined,
+    pauseReasons: [],
+  });
 });
 
 test("an end in the future does not displace a past one", () => {

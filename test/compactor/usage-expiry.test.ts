@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { USAGE_TENANTS, usageFile } from "../../src/blocks/layout.ts";
 import { DAY_MS, TestTenant } from "./fixture.ts";
 
-test("the usage record of a tenant without data expires, unless the clock is in doubt", async () => {
+test("the usage record of a tenant without data expires, unless the clock is not trusted", async () => {
   const world = new TestTenant();
   const { bucket, clock } = world;
   const foreign = `${USAGE_TENANTS}made-up/notes.txt`;

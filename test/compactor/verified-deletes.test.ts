@@ -48,13 +48,13 @@ for (const isMarked of [false, true]) {
     assert.deepEqual(await ulids(tenant, true), all);
     const index = await readBucketIndex(tenant.bucket, TENANT);
     assert.deepEqual(index?.blocks.map(({ ulid }) => ulid).toSorted(), all);
-    const { pending, doubts } = await compactor.plannedJobs(TENANT);
+    const { pending, pauseReasons } = await compactor.plannedJobs(TENANT);
     assert.deepEqual(pending.map(({ ulid }) => ulid).toSorted(), isMarked ? all : sources);
     assert.ok(pending.every(({ heldBy }) => heldBy?.includes(successor)));
-    assert.match(doubts[0]?.message ?? "", new RegExp(`${successor} cannot be read.*EIO`));
+    assert.match(pauseReasons[0]?.message ?? "", new RegExp(`${successor} cannot be read.*EIO`));
     // The page's advice for "block" is to mark it for deletion.
-    assert.equal(doubts[0]?.reason, "successor");
-    assert.deepEqual(compactor.status.deletions[0]?.doubts, doubts);
+    assert.equal(pauseReasons[0]?.reason, "successor");
+    assert.deepEqual(compactor.status.deletions[0]?.pauseReasons, pauseReasons);
 
     tenant.bucket.before = () => undefined;
     await compactor.clean();
@@ -143,7 +143,7 @@ test("a tenant whose reads use up every cleanup's time does not starve the next"
   const compactor = tenant.compactor();
   await compactor.clean();
   const report = compactor.status.deletions.find((one) => one.tenant === TENANT);
-  assert.match(report?.doubts[0]?.message ?? "", /left to a later cleanup/);
+  assert.match(report?.pauseReasons[0]?.message ?? "", /left to a later cleanup/);
   await compactor.clean();
   assert.deepEqual(await ulids(tenant, true), [successor]);
 });

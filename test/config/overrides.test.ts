@@ -295,9 +295,9 @@ test("a removal takes effect once the file has stayed the same for five seconds"
   await clock.advance(5_000);
   assert.deepEqual(overrides.forTenant("b").queryReplicaLabels, ["x", "y"]);
   assert.match(overrides.page("diff"), /^# a change is held back/m);
-  assert.match(overrides.doubt ?? "", /held back/);
+  assert.match(overrides.pauseReason ?? "", /held back/);
   await clock.advance(1_000);
-  assert.equal(overrides.doubt, undefined);
+  assert.equal(overrides.pauseReason, undefined);
   assert.deepEqual(overrides.forTenant("b").queryReplicaLabels, []);
   assert.doesNotMatch(overrides.page("diff"), /held back/);
   await overrides.stop();
@@ -319,11 +319,11 @@ test("an emptied file keeps the overrides and is reported; one that was empty at
   await overrides.stop();
 });
 
-test("limits are in doubt while a file is empty or its reload fails", async () => {
+test("limits pause deletion while a file is empty or its reload fails", async () => {
   const { overrides, clock, write } = await setUp({ "r.yaml": "" });
   await overrides.start();
-  assert.match(overrides.doubt ?? "", /r.yaml is empty/);
-  for (const [text, doubt] of [
+  assert.match(overrides.pauseReason ?? "", /r.yaml is empty/);
+  for (const [text, pauseReason] of [
     ["# overrides follow\n", /r.yaml is empty/],
     ["overrides:\n", /r.yaml is empty/],
     ["overrides: {}\n", /^$/],
@@ -350,7 +350,7 @@ test("limits are in doubt while a file is empty or its reload fails", async () =
   ] as const) {
     await write("r.yaml", text);
     await clock.advance(60_000);
-    assert.match(overrides.doubt ?? "", doubt);
+    assert.match(overrides.pauseReason ?? "", pauseReason);
   }
   await overrides.stop();
 });

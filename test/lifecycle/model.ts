@@ -233,13 +233,13 @@ export class Model {
     };
   }
 
-  /** A compactor that is in doubt about its clock or its limits expires and destroys nothing. */
-  compactorRuns({ cleans = false, isInDoubt = false }): void {
+  /** A compactor that does not trust its clock or its limits expires and destroys nothing. */
+  compactorRuns({ cleans = false, isPaused = false }): void {
     const nowMs = this.#nowMs();
     this.mayApplyDeletions();
     // It may run with the default limits.
-    this.#wasDownsampled ||= isInDoubt;
-    if (isInDoubt) return;
+    this.#wasDownsampled ||= isPaused;
+    if (isPaused) return;
     for (const copy of this.#copies) {
       for (const level of LEVELS) {
         if (!this.#mayExpire(copy, level, true)) continue;

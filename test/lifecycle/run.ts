@@ -269,10 +269,10 @@ class Run {
     const cleans = other ? !other.cleans : step.do !== "compact";
     const compacts = other ? other.cleans : step.do !== "clean";
     const isSkewed = Math.abs(process.clock.aheadMs) > SKEW_MS;
-    const isInDoubt = isSkewed || !process.hasLimits;
+    const isPaused = isSkewed || !process.hasLimits;
     const isUndisturbed = !interruption && !this.#paused && !this.#operator.hasDamage;
     process.options.connection.plannedAtMs = time.nowMs();
-    model.compactorRuns({ cleans, isInDoubt });
+    model.compactorRuns({ cleans, isPaused });
     if (cleans && isSkewed) model.misdated();
     const work = async (): Promise<void> => {
       if (compacts) await compactor.compact();
@@ -287,10 +287,10 @@ class Run {
       this.#paused = undefined;
       this.#note("the paused compactor goes on");
       process.options.connection.plannedAtMs = plannedAtMs;
-      model.compactorRuns({ cleans, isInDoubt: isSkewed || !process.hasLimits });
+      model.compactorRuns({ cleans, isPaused: isSkewed || !process.hasLimits });
     });
     if (hasCrashed) await world.restartCompactor(on, { hasLimits: process.hasLimits });
-    if (cleans && isUndisturbed && !isInDoubt) model.indexed();
+    if (cleans && isUndisturbed && !isPaused) model.indexed();
     await this.#operator.noteFinishedDeletions(pausedAtMs);
   }
 

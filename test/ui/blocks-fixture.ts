@@ -170,7 +170,7 @@ export function fakeBlocksPages({
       plannedJobs: async (tenant) => ({
         jobs: tenant === "team-a" ? jobs : [],
         pending: tenant === "team-a" ? PENDING : [],
-        doubts: [],
+        pauseReasons: [],
       }),
     },
   };

@@ -177,12 +177,12 @@ test("compactor: pending deletions, why deletion is paused, and what is not ours
     pendingCount: 3,
     pendingBytes: 2048,
     nextDueMs: BLOCKS_NOW_MS + HOUR_MS,
-    doubts: [],
+    pauseReasons: [],
     foreign: [],
   };
-  const doubts = [{ reason: "settings", message: "the runtime file <a> is empty" }];
+  const pauseReasons = [{ reason: "settings", message: "the runtime file <a> is empty" }];
   const status = {
-    deletions: [report, { ...report, tenant: "team-b", doubts, foreign: ["team-b/<x>"] }],
+    deletions: [report, { ...report, tenant: "team-b", pauseReasons, foreign: ["team-b/<x>"] }],
   };
   const text = await page("/compactor/tenants", { status });
   assert.match(

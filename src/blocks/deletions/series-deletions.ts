@@ -124,7 +124,7 @@ export function listWith(before: DeletionList, deletions: readonly SeriesDeletio
   return { deletions, lastRequestedAtMs: Math.max(before.lastRequestedAtMs, maxOf(timesMs)) };
 }
 
-/** Replaces the date of a request that was found to be in the future, so that the doubt does not end when that time comes. */
+/** Replaces the date of a request that was found to be in the future, so that deletion stays paused when that time comes. */
 export const MISDATED_MS = Date.UTC(9999, 0, 1);
 
 /** A clock that was ahead has dated these, so they may reach samples that were written after them. */

@@ -22,7 +22,7 @@ export interface Times {
   /** Of the bucket's clock: a delay counts from `afterGaps` of its start. */
   readonly gaps?: readonly Gap[];
   /** Why nothing may expire or be deleted now. */
-  readonly doubt?: string;
+  readonly pauseReason?: string;
 }
 
 /** A clock's time at monotonic time 0, and the monotonic time at which that was found. */
@@ -70,13 +70,13 @@ export class ClockCheck {
     const monotonicMs = this.#clock.monotonicMs();
     const uptimeMs = monotonicMs - this.#startedAtMs;
     const jump = this.#jumpOf({ offsetMs: nowMs - monotonicMs, atMs: monotonicMs });
-    if (typeof probe === "string") return { nowMs, uptimeMs, doubt: probe };
+    if (typeof probe === "string") return { nowMs, uptimeMs, pauseReason: probe };
     const bucketNowMs = Math.floor(probe.offsetMs + monotonicMs);
     if (isNear(nowMs, bucketNowMs))
-      return { nowMs, bucketNowMs, uptimeMs, gaps: probe.gaps, ...(jump && { doubt: jump }) };
+      return { nowMs, bucketNowMs, uptimeMs, gaps: probe.gaps, ...(jump && { pauseReason: jump }) };
     const side = nowMs > bucketNowMs ? "ahead of" : "behind";
-    const doubt = `the clock of this compactor is ${distance(nowMs, bucketNowMs)} ${side} the bucket's`;
-    return { nowMs: Math.min(nowMs, bucketNowMs), uptimeMs, gaps: probe.gaps, doubt };
+    const pauseReason = `the clock of this compactor is ${distance(nowMs, bucketNowMs)} ${side} the bucket's`;
+    return { nowMs: Math.min(nowMs, bucketNowMs), uptimeMs, gaps: probe.gaps, pauseReason };
   }
 
   #jumpOf(now: Offset): string | undefined {

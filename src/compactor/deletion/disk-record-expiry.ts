@@ -17,8 +17,8 @@ export async function* planDiskRecordExpiry(
   for await (const { key, attributes } of bucket.list(DISK_RECORDS, { signal })) {
     const isRecord = /^[^/]*\.json$/.test(key.slice(DISK_RECORDS.length));
     if (!isRecord || attributes === undefined || attributes.sizeBytes > CLOSED_BYTES_MAX) continue;
-    const { bucketNowMs, doubt, gaps } = await times.read(signal);
-    if (bucketNowMs === undefined || doubt !== undefined) return;
+    const { bucketNowMs, pauseReason, gaps } = await times.read(signal);
+    if (bucketNowMs === undefined || pauseReason !== undefined) return;
     const { modifiedMs } = attributes;
     if (bucketNowMs - afterGaps(modifiedMs, gaps) > EXPIRY_MS) {
       yield { kind: "expire-disk-record", key, modifiedMs };

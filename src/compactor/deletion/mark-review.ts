@@ -23,7 +23,7 @@ export interface ReviewOptions extends DeletionPolicy {
   /** 0: unfinished uploads are kept. */
   readonly partialDelayMs: number;
   /** Why retention cannot be evaluated. */
-  readonly doubt: string | undefined;
+  readonly pauseReason: string | undefined;
   readonly nowMs: number;
 }
 
@@ -76,9 +76,9 @@ export class MarkReview {
     if (brokenLinks !== undefined) return unknown(`the symbolic link ${brokenLinks[0]} is broken`);
     if (cause === undefined || files === undefined || cause.reason === "request") return HOLDS;
     if (cause.reason === "abandoned-upload") {
-      const { doubt, partialDelayMs } = this.#options;
+      const { pauseReason, partialDelayMs } = this.#options;
       if (filesId(files) !== cause.files) return fails("its upload has gone on");
-      if (doubt !== undefined) return unknown(doubt);
+      if (pauseReason !== undefined) return unknown(pauseReason);
       return partialDelayMs > 0 ? HOLDS : fails("unfinished uploads are now kept");
     }
     // Its deletion has begun.
@@ -89,7 +89,7 @@ export class MarkReview {
       return this.#unlessEdited(meta, this.#replacement(meta, cause));
     if (cause.reason === "unproved")
       return this.#unlessEdited(meta, fails("nothing records what replaced it"));
-    if (this.#options.doubt !== undefined) return unknown(this.#options.doubt);
+    if (this.#options.pauseReason !== undefined) return unknown(this.#options.pauseReason);
     return this.isExpired(ulid) ? HOLDS : fails("retention no longer expires it");
   }
 
@@ -121,15 +121,15 @@ export class MarkReview {
     if (this.#restsOn(meta.ulid, meta.ulid, new Set())) {
       return fails("it and its successor are each marked in favour of the other");
     }
-    const { doubt, nowMs } = this.#options;
-    const editsDoubt = cause.edits.expiry === undefined ? undefined : doubt;
+    const { pauseReason, nowMs } = this.#options;
+    const editsPauseReason = cause.edits.expiry === undefined ? undefined : pauseReason;
     const fault =
       this.#faultOf(meta, cause) ??
-      (editsDoubt === undefined
+      (editsPauseReason === undefined
         ? withdrawnEdit(cause.edits, meta, this.#options, nowMs)
         : undefined);
     if (fault !== undefined) return fails(fault);
-    return editsDoubt === undefined ? HOLDS : unknown(editsDoubt);
+    return editsPauseReason === undefined ? HOLDS : unknown(editsPauseReason);
   }
 
   /** A restored block is merged in for good, so what an operator has removed since would silently return. */

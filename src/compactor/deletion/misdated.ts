@@ -8,7 +8,7 @@ import {
 } from "../../blocks/deletions/series-deletions.ts";
 import { CLOCK_TOLERANCE_MS, type Times } from "./clock-check.ts";
 
-export function misdatedDoubt(
+export function misdatedPauseReason(
   tenant: string,
   deletions: readonly SeriesDeletion[],
   times: Times,
@@ -17,7 +17,7 @@ export function misdatedDoubt(
   return first && misdatedText(tenant, first);
 }
 
-/** Those to date again. With a clock in doubt, only those whose end may come before it is trusted. */
+/** Those to date again. While the clock is not trusted, only those whose end may come before it is trusted. */
 export function newlyMisdated(
   deletions: readonly SeriesDeletion[],
   times: Times,

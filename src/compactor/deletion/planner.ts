@@ -42,10 +42,10 @@ export interface DeletionSettings {
   /** 0: unfinished uploads are kept. */
   readonly partialDelayMs: number;
   /** Why the tenant's limits may not be the intended ones. */
-  readonly limitsDoubt?: string | undefined;
+  readonly limitsPauseReason?: string | undefined;
   /** Why the tenant's series deletions are unknown, or may be wrong. */
-  readonly deletionsDoubt?: string | undefined;
-  /** In spite of that doubt, so marks can be reviewed. */
+  readonly deletionsPauseReason?: string | undefined;
+  /** The list is readable in spite of that reason, so marks can be reviewed. */
   readonly areDeletionsKnown?: boolean;
 }
 
@@ -62,7 +62,7 @@ export interface DeletionPlan {
   readonly partial: readonly PartialBlock[];
   readonly emptied: readonly EmptiedBlock[];
   readonly pending: readonly PendingDeletion[];
-  readonly doubts: readonly PauseReason[];
+  readonly pauseReasons: readonly PauseReason[];
   readonly compaction: TenantPlan;
   /** What jobs may leave out. */
   readonly policy: DeletionPolicy;
@@ -73,10 +73,10 @@ export function planDeletions(
   settings: DeletionSettings,
   times: Times,
 ): DeletionPlan {
-  const { limitsDoubt, deletionsDoubt, partialDelayMs } = settings;
-  const mayExpire = (times.doubt ?? limitsDoubt ?? deletionsDoubt) === undefined;
+  const { limitsPauseReason, deletionsPauseReason, partialDelayMs } = settings;
+  const mayExpire = (times.pauseReason ?? limitsPauseReason ?? deletionsPauseReason) === undefined;
   // The tenant may have turned it off, and then no period would expire the copies.
-  const isDownsampled = settings.plan.retention.isDownsampled && limitsDoubt === undefined;
+  const isDownsampled = settings.plan.retention.isDownsampled && limitsPauseReason === undefined;
   const retention = { ...settings.plan.retention, isDownsampled };
   const policy = { ...settings.plan, retention, isExpiryPaused: !mayExpire };
   const blocks = inventory.metas.filter(({ ulid }) => !inventory.markedForDeletion.has(ulid));
@@ -86,7 +86,8 @@ export function planDeletions(
     partialDelayMs,
     nowMs: times.nowMs,
     // A jump that the bucket's clock confirms may be the correction, so it does not hold up restores.
-    doubt: limitsDoubt ?? (times.bucketNowMs === undefined ? times.doubt : undefined),
+    pauseReason:
+      limitsPauseReason ?? (times.bucketNowMs === undefined ? times.pauseReason : undefined),
   });
   const { unmeasured, labelConflicts } = inventory;
   const mayMark = (ulid: string): boolean => !unmeasured.has(ulid) && review.isExpired(ulid);
@@ -99,12 +100,12 @@ export function planDeletions(
   const marks: MarkAction[] = [];
   const held = new Map<string, string>();
   const unrestored = new Set<string>();
-  const pause = times.doubt ?? deletionsDoubt;
+  const pause = times.pauseReason ?? deletionsPauseReason;
   for (const [ulid, mark] of inventory.marks) {
     const finding =
-      deletionsDoubt === undefined || settings.areDeletionsKnown === true
+      deletionsPauseReason === undefined || settings.areDeletionsKnown === true
         ? review.of(ulid)
-        : ({ verdict: "unknown", why: deletionsDoubt } as const);
+        : ({ verdict: "unknown", why: deletionsPauseReason } as const);
     if (finding.verdict === "fails") {
       unmarks.push({ kind: "unmark", ulid, reason: mark.cause.reason, evidence: finding.why });
     } else if (finding.verdict === "unknown") {
@@ -131,7 +132,7 @@ export function planDeletions(
   const withoutUndo = blocksWithoutUndo(inventory, settings.plan.deletions);
   const changes = { unmarks, marks, held, partial, review, withoutUndo };
   const scheduled = schedule(inventory, changes, settings.options, times);
-  const isClockSure = (times.doubt ?? startupHold(settings.options, times)) === undefined;
+  const isClockSure = (times.pauseReason ?? startupHold(settings.options, times)) === undefined;
   return {
     unmarks,
     marks,
@@ -143,11 +144,11 @@ export function planDeletions(
         : [],
     misdated: newlyMisdated(settings.plan.deletions, times, isClockSure),
     partial,
-    doubts: [
-      ...doubtsOf(inventory, settings, times),
+    pauseReasons: [
+      ...pauseReasonsOf(inventory, settings, times),
       ...Array.from(unrestored, (message): PauseReason => ({ reason: "restore", message })),
     ],
-    compaction: { ...compaction, jobs: deletionsDoubt === undefined ? jobs : [] },
+    compaction: { ...compaction, jobs: deletionsPauseReason === undefined ? jobs : [] },
     policy,
   };
 }
@@ -192,13 +193,17 @@ export function planReplacement(
   });
 }
 
-function doubtsOf(inventory: Inventory, settings: DeletionSettings, times: Times): PauseReason[] {
+function pauseReasonsOf(
+  inventory: Inventory,
+  settings: DeletionSettings,
+  times: Times,
+): PauseReason[] {
   const { unmeasured } = inventory;
   const [first] = unmeasured;
   const all: (readonly [PauseReason["reason"], string | undefined])[] = [
-    ["clock", times.doubt],
-    ["settings", settings.limitsDoubt],
-    ["series-deletions", settings.deletionsDoubt],
+    ["clock", times.pauseReason],
+    ["settings", settings.limitsPauseReason],
+    ["series-deletions", settings.deletionsPauseReason],
     [
       "block",
       first &&
@@ -395,7 +400,7 @@ function schedule(
       dueAtMs <= nowMs && heldBy === undefined && before.length === 0 && !isNew.has(ulid);
     // A mark in `markers/` alone may be that of an earlier copy of the block.
     const isUnproved = isDue && isWhole && !block.files.has(DELETION_MARK_FILE);
-    if (isUnproved || (mark.isBackdated === true && times.doubt === undefined)) {
+    if (isUnproved || (mark.isBackdated === true && times.pauseReason === undefined)) {
       repairs.push({ kind: "copy-mark", ulid, evidence, listed: block, mark });
       pending.set(ulid, { ...own, dueAtMs: nowMs + delayMs, ...(heldBy && { heldBy }) });
       return pending.get(ulid);
@@ -415,7 +420,7 @@ function schedule(
 function emptiedBlocks(
   { emptied, index }: Inventory,
   deletes: readonly DeleteAction[],
-  { plan, deletionsDoubt }: DeletionSettings,
+  { plan, deletionsPauseReason }: DeletionSettings,
 ): EmptiedBlock[] {
   const all = new Map(emptied.map((block) => [block.ulid, block]));
   const indexed = new Map(index.blocks.map((block) => [block.ulid, block]));
@@ -430,7 +435,8 @@ function emptiedBlocks(
   }
   const pending = new Set(plan.deletions.map(({ id }) => id));
   return [...all.values()].filter(
-    ({ deletions }) => deletionsDoubt !== undefined || deletions.some((id) => pending.has(id)),
+    ({ deletions }) =>
+      deletionsPauseReason !== undefined || deletions.some((id) => pending.has(id)),
   );
 }
 

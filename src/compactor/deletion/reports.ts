@@ -1,4 +1,4 @@
-/** What the last cleanup of each tenant left pending, kept in doubt or did not recognise: for the page, the metrics and the log. */
+/** What the last cleanup of each tenant left pending, paused or did not recognise: for the page, the metrics and the log. */
 import { minOf } from "../../base/arrays.ts";
 import type { Logger } from "../../base/logger.ts";
 import { tombstonesId } from "../../blocks/bucket-tombstones.ts";
@@ -8,7 +8,7 @@ import { resolutionOf } from "../plan/stream.ts";
 import type { Review } from "../review.ts";
 import { PAUSE_KINDS, type PauseReason } from "./actions.ts";
 
-const DOUBTS_MAX = 20;
+const PAUSE_REASONS_MAX = 20;
 
 export interface DeletionReport {
   readonly tenant: string;
@@ -16,7 +16,7 @@ export interface DeletionReport {
   readonly pendingBytes: number;
   /** Absent: nothing is pending. */
   readonly nextDueMs?: number;
-  readonly doubts: readonly PauseReason[];
+  readonly pauseReasons: readonly PauseReason[];
   /** Keys of objects and folders that are not ours. */
   readonly foreign: readonly string[];
 }
@@ -47,14 +47,15 @@ export class DeletionReports {
     const lateBefore = this.#lateTombstones.get(tenant);
     this.forget(tenant);
     if (review.kind === "excluded") return;
-    const { pending = [], doubts: all = [] } = "plan" in review ? review.plan : {};
-    const doubts = all.slice(0, DOUBTS_MAX);
+    const { pending = [], pauseReasons: all = [] } = "plan" in review ? review.plan : {};
+    const pauseReasons = all.slice(0, PAUSE_REASONS_MAX);
     const foreign = review.kind === "tenant" ? review.inventory.foreign : review.foreign;
-    for (const { reason, message } of doubts) {
+    for (const { reason, message } of pauseReasons) {
       metrics.deletionPaused.set({ user: tenant, reason }, 1);
       // The messages about clocks have a figure that changes.
-      const isKnown = before?.doubts.some(
-        (doubt) => doubt.message === message || (reason === "clock" && doubt.reason === reason),
+      const isKnown = before?.pauseReasons.some(
+        (pauseReason) =>
+          pauseReason.message === message || (reason === "clock" && pauseReason.reason === reason),
       );
       if (!isKnown) logger.warn({ user: tenant, reason, evidence: message }, "deletion is paused");
     }
@@ -69,13 +70,13 @@ export class DeletionReports {
         "the tombstones of a block changed after it was compacted, so their samples may remain: delete them with /prometheus/api/v1/admin/tsdb/delete_series",
       );
     }
-    if (pending.length + doubts.length + foreign.length === 0) return;
+    if (pending.length + pauseReasons.length + foreign.length === 0) return;
     this.#reports.set(tenant, {
       tenant,
       pendingCount: pending.length,
       pendingBytes: pending.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0),
       ...(pending.length > 0 && { nextDueMs: minOf(pending.map(({ dueAtMs }) => dueAtMs)) }),
-      doubts,
+      pauseReasons,
       foreign,
     });
   }

@@ -8,7 +8,7 @@ import type { Dated } from "./mark-ages.ts";
 import { type DeletionPlan, isOfTheFuture, sizeOf, startupHold } from "./planner.ts";
 import type { StoredTenantDeletion } from "./tenant-mark.ts";
 
-export interface TenantDeletionPlan extends Pick<DeletionPlan, "pending" | "doubts"> {
+export interface TenantDeletionPlan extends Pick<DeletionPlan, "pending" | "pauseReasons"> {
   readonly action?: TenantAction;
 }
 
@@ -21,7 +21,7 @@ export function planTenantDeletion(
   if (mark === "unreadable") {
     const message =
       "markers/tenant-deletion-mark.json is corrupt: request the deletion again, or remove the mark with muninn tool bucket restore";
-    return { pending: [], doubts: [{ reason: "tenant-mark", message }] };
+    return { pending: [], pauseReasons: [{ reason: "tenant-mark", message }] };
   }
   const { requestedAtMs, finishedAtMs, modifiedMs } = mark;
   const evidence = `the deletion of the tenant was requested at ${timeText(requestedAtMs)}`;
@@ -31,12 +31,13 @@ export function planTenantDeletion(
   let delayMs = isOver ? options.tenantCleanupDelayMs : 0;
   // A tenant without blocks has its delay too: ingesters and rulers have the rest.
   if (mark.isPurging !== true && !isOver) delayMs = options.deletionDelayMs;
-  const isAhead = times.doubt === undefined && isOfTheFuture({ timeMs: 0, modifiedMs }, times);
-  const isBackdated = times.doubt === undefined && mark.isBackdated === true;
+  const isAhead =
+    times.pauseReason === undefined && isOfTheFuture({ timeMs: 0, modifiedMs }, times);
+  const isBackdated = times.pauseReason === undefined && mark.isBackdated === true;
   // Blocks from after a purge have had no delay. The mark may be an old one from a backup, and the tenant ID reused.
   const hasLateBlocks = isPurged && blocks.length > 0;
   const isMisdated = (isAhead || isBackdated) && finishedAtMs === undefined;
-  if (isMisdated || (hasLateBlocks && times.doubt === undefined)) {
+  if (isMisdated || (hasLateBlocks && times.pauseReason === undefined)) {
     return {
       action: {
         kind: "renew-tenant-mark",
@@ -45,12 +46,12 @@ export function planTenantDeletion(
         ...(hasLateBlocks && { finishedAtMs }),
       },
       pending: [],
-      doubts: [],
+      pauseReasons: [],
     };
   }
   // A purge writes the mark again too.
   const dueAtMs = isAhead ? 0 : modifiedMs + delayMs;
-  const heldBy = times.doubt ?? startupHold(options, times);
+  const heldBy = times.pauseReason ?? startupHold(options, times);
   if (heldBy === undefined && dueAtMs <= (times.bucketNowMs ?? 0)) {
     const action: TenantAction =
       isOver && !isAhead
@@ -62,7 +63,7 @@ export function planTenantDeletion(
             blocks: [...listing.blocks.keys()],
             brokenLinks: listing.brokenKeys,
           };
-    return { action, pending: [], doubts: [] };
+    return { action, pending: [], pauseReasons: [] };
   }
   const common = {
     reason: "tenant-deleted",
@@ -72,6 +73,7 @@ export function planTenantDeletion(
   } as const;
   return {
     pending: blocks.map((block) => ({ ...common, ulid: block.ulid, sizeBytes: sizeOf(block) })),
-    doubts: times.doubt === undefined ? [] : [{ reason: "clock", message: times.doubt }],
+    pauseReasons:
+      times.pauseReason === undefined ? [] : [{ reason: "clock", message: times.pauseReason }],
   };
 }

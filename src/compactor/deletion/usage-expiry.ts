@@ -15,8 +15,8 @@ export async function* planUsageExpiry(
   for await (const { key, attributes } of bucket.list(USAGE_TENANTS, { signal })) {
     const tenant = tenantOfUsageFile(key) ?? "";
     if (attributes === undefined || key !== usageFile(tenant) || isKept(tenant)) continue;
-    const { bucketNowMs, doubt } = await times.read(signal);
-    if (bucketNowMs === undefined || doubt !== undefined) return;
+    const { bucketNowMs, pauseReason } = await times.read(signal);
+    if (bucketNowMs === undefined || pauseReason !== undefined) return;
     const beforeMs = bucketNowMs - EXPIRY_MS - PRECISION_MS;
     if (attributes.modifiedMs < beforeMs) yield [tenant, { kind: "expire-usage", beforeMs }];
   }

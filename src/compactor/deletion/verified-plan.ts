@@ -19,16 +19,16 @@ export class VerifyBudget {
 /** What only reading the blocks shows, so a plan alone lacks it. */
 export interface Holds {
   readonly pending: readonly PendingDeletion[];
-  readonly doubts: readonly PauseReason[];
+  readonly pauseReasons: readonly PauseReason[];
 }
 
 interface Fault {
   readonly message: string;
   /** False: the next plan restores what rests on the block. */
-  readonly isDoubt: boolean;
+  readonly pausesDeletion: boolean;
 }
 
-const NO_TIME: Fault = { message: "the reads are left to a later cleanup", isDoubt: true };
+const NO_TIME: Fault = { message: "the reads are left to a later cleanup", pausesDeletion: true };
 
 type Dependencies = ExecutorDependencies & {
   readonly clock: Clock;
@@ -69,19 +69,19 @@ export async function verifiedPlan(
   }
   const holds: Holds = {
     pending: [...held.values()],
-    doubts: Array.from(reader.doubts, (why) => ({
+    pauseReasons: Array.from(reader.pauseReasons, (why) => ({
       reason: "successor",
       message: `blocks are kept until what replaces them is verified; ${why}`,
     })),
   };
   const pending = [...plan.pending, ...holds.pending];
-  const doubts = [...plan.doubts, ...holds.doubts];
-  return { plan: { ...plan, marks, deletes, pending, doubts }, holds };
+  const pauseReasons = [...plan.pauseReasons, ...holds.pauseReasons];
+  return { plan: { ...plan, marks, deletes, pending, pauseReasons }, holds };
 }
 
 /** Reads each block at most once. */
 class SuccessorReader {
-  readonly doubts = new Set<string>();
+  readonly pauseReasons = new Set<string>();
   readonly #tenant: string;
   readonly #inventory: TenantReview["inventory"];
   readonly #restored: ReadonlySet<string>;
@@ -109,7 +109,7 @@ class SuccessorReader {
   async check(ulids: readonly string[]): Promise<string | undefined> {
     const isLate = this.#budget.leftMs <= 0 && ulids.some((ulid) => !this.#faults.has(ulid));
     const fault = isLate ? NO_TIME : await this.#faultOf(ulids, []);
-    if (fault?.isDoubt) this.doubts.add(fault.message);
+    if (fault?.pausesDeletion) this.pauseReasons.add(fault.message);
     return fault?.message;
   }
 
@@ -130,7 +130,8 @@ class SuccessorReader {
   async #read(ulid: string): Promise<Fault | undefined> {
     const { bucket, clock, logger, metrics } = this.#deps;
     const unsound = this.#inventory.unsound.get(ulid);
-    if (unsound !== undefined) return { message: `block ${ulid} ${unsound}`, isDoubt: false };
+    if (unsound !== undefined)
+      return { message: `block ${ulid} ${unsound}`, pausesDeletion: false };
     const startMs = clock.monotonicMs();
     try {
       await verifyOpenBlock(await openRemoteBlock(bucket, this.#tenant, ulid), ulid, this.#signal);
@@ -146,7 +147,7 @@ class SuccessorReader {
       if (isCorrupt) await this.#markCorrupt(ulid, error.message);
       return {
         message: `block ${ulid} cannot be read: ${errorMessage(error)}`,
-        isDoubt: !isCorrupt,
+        pausesDeletion: !isCorrupt,
       };
     } finally {
       this.#budget.leftMs -= clock.monotonicMs() - startMs;

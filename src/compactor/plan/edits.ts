@@ -22,7 +22,7 @@ export const NO_EDITS: BlockEdits = { ids: [], deletions: [] };
 export interface DeletionPolicy {
   readonly deletions: readonly SeriesDeletion[];
   readonly retention: Retention;
-  /** The clock or the settings are in doubt: nothing expires. */
+  /** Deletion is paused for the clock or the settings, so nothing expires. */
   readonly isExpiryPaused?: boolean;
   /** A member of the cluster cannot read lossless copies: none is written. */
   readonly isLosslessHeld?: boolean;

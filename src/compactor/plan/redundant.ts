@@ -46,7 +46,7 @@ export function redundantBlocks(
   const copies = new Map(
     blocks.filter((block) => resolutionOf(block) > 0).map((block) => [block.ulid, block]),
   );
-  // Settings or a clock in doubt prove neither that series have expired nor that a cut was withdrawn.
+  // Untrusted settings or clocks prove neither that series have expired nor that a cut was withdrawn.
   const isTrusted = policy.isExpiryPaused !== true;
   const isInForce = (edits: AppliedEdits, block: BlockMeta): boolean =>
     (isTrusted || edits.expiry === undefined) &&

@@ -31,7 +31,7 @@ export interface TenantDeletionsView {
   readonly pendingCount: number;
   readonly pendingBytes: number;
   readonly nextDueMs?: number;
-  readonly doubts: readonly PauseReasonView[];
+  readonly pauseReasons: readonly PauseReasonView[];
   /** Keys of objects and folders that are not ours. */
   readonly foreign: readonly string[];
 }
@@ -86,7 +86,7 @@ export interface PlannedJobs {
   /** In the order in which they are done. */
   readonly jobs: readonly PlannedJob[];
   readonly pending: readonly PendingDeletionView[];
-  readonly doubts: readonly PauseReasonView[];
+  readonly pauseReasons: readonly PauseReasonView[];
 }
 
 export interface PlannedJob extends JobView {

@@ -1,4 +1,4 @@
-/** What waits for deletion, what is kept in doubt, and what is not ours. */
+/** What waits for deletion, why deletion is paused, and what is not ours. */
 import {
   formatBytes,
   formatCount,
@@ -44,31 +44,33 @@ const ADVICE: Readonly<Record<string, string>> = {
 
 /** Undefined: nothing is paused. */
 export function pausedVerdict(tenants: readonly TenantDeletionsView[]): Verdict | undefined {
-  const doubts = tenants.flatMap(({ tenant, doubts: all }) =>
-    all.map((doubt) => ({ ...doubt, tenant })),
+  const pauseReasons = tenants.flatMap(({ tenant, pauseReasons: all }) =>
+    all.map((pauseReason) => ({ ...pauseReason, tenant })),
   );
-  if (doubts.length === 0) return undefined;
-  const facts = [...Map.groupBy(doubts, ({ message }) => message)].map(
+  if (pauseReasons.length === 0) return undefined;
+  const facts = [...Map.groupBy(pauseReasons, ({ message }) => message)].map(
     ([message, same]) => `${formatSome(same.map(({ tenant }) => tenant))}: ${message}.`,
   );
-  const count = new Set(doubts.map(({ tenant }) => tenant)).size;
+  const count = new Set(pauseReasons.map(({ tenant }) => tenant)).size;
   return {
     tone: "warn",
     title: `Deletion is paused for data of ${formatNumberOf(count, "tenant", "tenants")}`,
     facts: facts.slice(0, FACTS_MAX),
-    advice: [...new Set(doubts.flatMap(({ reason }) => ADVICE[reason] ?? []))],
+    advice: [...new Set(pauseReasons.flatMap(({ reason }) => ADVICE[reason] ?? []))],
   };
 }
 
 export function deletionsJson(tenants: readonly TenantDeletionsView[]): object[] {
-  return tenants.map(({ tenant, pendingCount, pendingBytes, nextDueMs, doubts, foreign }) => ({
-    tenant,
-    pending_blocks: pendingCount,
-    pending_bytes: pendingBytes,
-    ...(nextDueMs !== undefined && { next_due: rfc3339(nextDueMs) }),
-    paused: doubts,
-    unrecognised: foreign,
-  }));
+  return tenants.map(
+    ({ tenant, pendingCount, pendingBytes, nextDueMs, pauseReasons, foreign }) => ({
+      tenant,
+      pending_blocks: pendingCount,
+      pending_bytes: pendingBytes,
+      ...(nextDueMs !== undefined && { next_due: rfc3339(nextDueMs) }),
+      paused: pauseReasons,
+      unrecognised: foreign,
+    }),
+  );
 }
 
 export function deletionsSections(
@@ -85,9 +87,9 @@ export function deletionsSections(
     pendingCount,
     pendingBytes,
     nextDueMs = 0,
-    doubts,
+    pauseReasons,
   }: TenantDeletionsView): Html =>
-    html`<tr data-key="${tenant}"><td><a href="${hrefOf(tenant)}#pending">${tenant}</a></td><td class="number">${formatCount(pendingCount)}</td><td class="number">${formatBytes(pendingBytes)}</td><td class="number">${doubts.length > 0 ? html`<span class="warn">paused</span>` : dueText(nextDueMs, nowMs)}</td></tr>
+    html`<tr data-key="${tenant}"><td><a href="${hrefOf(tenant)}#pending">${tenant}</a></td><td class="number">${formatCount(pendingCount)}</td><td class="number">${formatBytes(pendingBytes)}</td><td class="number">${pauseReasons.length > 0 ? html`<span class="warn">paused</span>` : dueText(nextDueMs, nowMs)}</td></tr>
 `;
   return html`${
     pending.length === 0
@@ -110,8 +112,8 @@ export function pendingJson(pending: readonly PendingDeletionView[]): object[] {
   }));
 }
 
-export function doubtNotices(doubts: readonly PauseReasonView[]): Html[] {
-  return doubts
+export function pauseNotices(pauseReasons: readonly PauseReasonView[]): Html[] {
+  return pauseReasons
     .slice(0, FACTS_MAX)
     .map(
       ({ reason, message }) =>

@@ -15,7 +15,7 @@ import {
 import { type Html, html } from "../html.ts";
 import { untilText } from "./compactor-page.ts";
 import type { CompactorView, PlannedJob, PlannedJobs } from "./compactor-source.ts";
-import { doubtNotices, pendingJson, pendingTable } from "./deletions.ts";
+import { pauseNotices, pendingJson, pendingTable } from "./deletions.ts";
 import { JOB_TEXT, type JobState, jobStates } from "./job-texts.ts";
 
 /** More rows than this help nobody in a browser; the JSON has all. */
@@ -48,7 +48,7 @@ export function plannedJobsJson(data: PlannedJobsData): object {
       ours: job.isOurs,
     })),
     pending_deletions: pendingJson(data.pending),
-    deletion_paused: data.doubts,
+    deletion_paused: data.pauseReasons,
     split_jobs_count: count("split"),
     merge_jobs_count: count("merge"),
   };
@@ -59,7 +59,7 @@ export function plannedJobsPage(data: PlannedJobsData, parameters: URLSearchPara
   const title = html`<h1>Planned jobs of ${tenant}</h1>
 <p class="soft" data-key="purpose"><a href="../../tenants">Compactor and all tenants</a>. Planned from the bucket contents as of ${formatAgo(nowMs - content.readAtMs)}.</p>`;
   const notices = [
-    ...doubtNotices(data.doubts.filter(({ reason }) => reason !== "block")),
+    ...pauseNotices(data.pauseReasons.filter(({ reason }) => reason !== "block")),
     ...blockNotices(content, nowMs),
   ];
   if (content.blocks.length === 0) {

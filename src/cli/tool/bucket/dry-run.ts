@@ -79,7 +79,7 @@ function notesOf(found: Review): string[] {
     return ["excluded by compactor.enabled_tenants or compactor.disabled_tenants"];
   const foreign = found.kind === "tenant" ? found.inventory.foreign : found.foreign;
   return [
-    ...("plan" in found ? found.plan.doubts.map(({ message }) => `paused: ${message}`) : []),
+    ...("plan" in found ? found.plan.pauseReasons.map(({ message }) => `paused: ${message}`) : []),
     ...(foreign.length === 0 ? [] : [`not ours, and left alone: ${some(foreign)}`]),
   ];
 }

@@ -176,7 +176,9 @@ function behindTombstones(
 }
 
 function heldRestores({ plan }: TenantReview): string[] {
-  return plan.doubts.filter(({ reason }) => reason === "restore").map(({ message }) => message);
+  return plan.pauseReasons
+    .filter(({ reason }) => reason === "restore")
+    .map(({ message }) => message);
 }
 
 /** The blocks to restore when none is named: not those whose samples are all in their successors, or that wait for an operator. */

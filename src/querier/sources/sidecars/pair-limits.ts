@@ -31,8 +31,8 @@ export function withSidecarPairs(
     get version() {
       return source.version;
     },
-    get doubt() {
-      return source.doubt;
+    get pauseReason() {
+      return source.pauseReason;
     },
   };
 }

@@ -15,7 +15,7 @@ const YEAR_MS = 365 * DAY_MS;
 const WHOLE = { [A]: 120, [B]: 120 };
 
 function reasons({ status }: Compactor): string[] {
-  return status.deletions.flatMap(({ doubts }) => doubts.map(({ reason }) => reason));
+  return status.deletions.flatMap(({ pauseReasons }) => pauseReasons.map(({ reason }) => reason));
 }
 
 async function oldBlock(retentionMs = 0, tenant = new TestTenant()) {
@@ -35,21 +35,21 @@ for (const options of [{ disabledTenants: [TENANT] }, { enabledTenants: ["other"
   });
 }
 
-test("nothing expires while the limits are in doubt, and merging goes on [slow]", async () => {
+test("nothing expires while the limits are not trusted, and merging goes on [slow]", async () => {
   const { tenant } = await oldBlock(DAY_MS);
   await uploadHours(tenant, 2 * HOUR_MS);
-  tenant.limitsDoubt = "the runtime file is empty";
+  tenant.limitsPauseReason = "the runtime file is empty";
   const compactor = tenant.compactor();
   await settle(tenant, 9, compactor);
   assert.deepEqual(reasons(compactor), ["settings"]);
   assert.equal((await tenant.blocks({ withMarked: true })).length, 1);
   assert.deepEqual(await liveCounts(tenant), { [A]: 240, [B]: 240 });
-  tenant.limitsDoubt = undefined;
+  tenant.limitsPauseReason = undefined;
   await compactor.clean();
   assert.deepEqual([reasons(compactor), await liveCounts(tenant)], [[], {}]);
 });
 
-test("a doubt about the limits stops a cleanup that has begun to delete", async (t) => {
+test("a pause for the limits stops a cleanup that has begun to delete", async (t) => {
   const { tenant } = await oldBlock(DAY_MS);
   await uploadHours(tenant, 2 * HOUR_MS);
   const compactor = tenant.compactor();
@@ -57,7 +57,7 @@ test("a doubt about the limits stops a cleanup that has begun to delete", async 
   await tenant.clock.advance(8 * DAY_MS);
   const remove = tenant.bucket.delete.bind(tenant.bucket);
   t.mock.method(tenant.bucket, "delete", (key: string) => {
-    tenant.limitsDoubt = "a change is held back";
+    tenant.limitsPauseReason = "a change is held back";
     return remove(key);
   });
   await compactor.clean();
