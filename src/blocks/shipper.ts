@@ -135,7 +135,14 @@ export class Shipper {
         if (meta === undefined || meta.compaction.level > this.#options.levelMax) continue;
         const isStored = isMadeOf(meta, new Set([...known, ...kept])) || this.#parts?.addUpTo(meta);
         if (!isStored && (await this.#hasSamples(meta))) {
-          if (await this.#mustWait(meta)) continue;
+          const parents = (meta.compaction.parents ?? []).filter(
+            (one) => known.has(one.ulid) || kept.has(one.ulid),
+          );
+          if (await this.#mustWait(meta, parents)) {
+            // They are gone, and the next run has to know that they were uploaded.
+            for (const parent of parents) kept.add(parent.ulid);
+            continue;
+          }
           await this.#upload(meta, signal);
           uploaded++;
         } else if (meta.compaction.parents?.length === 1) {
@@ -160,14 +167,19 @@ export class Shipper {
   }
 
   /**
-   * Whether the block is a backfill that a pending series deletion would delete. Prometheus' own blocks end after the uploaded ones,
-   * or are marked as out of order or compacted. They have the samples that the request means, and do not wait.
+   * Whether the block has a backfill that a pending series deletion would delete. Prometheus merges a backfill with the blocks that
+   * it overlaps within a minute, so the result waits too. Prometheus' own blocks end after the uploaded ones, or are marked as out of
+   * order. They have the samples that the request means, and do not wait.
    */
-  async #mustWait(meta: BlockMeta): Promise<boolean> {
+  async #mustWait(
+    meta: BlockMeta,
+    shippedParents: readonly Pick<BlockMeta, "maxTimeMs">[],
+  ): Promise<boolean> {
     const { tenant, directory, source } = this.#options;
     const { ulid, compaction, maxTimeMs } = meta;
-    const isOwn = compaction.level > 1 || compaction.hints?.includes(OUT_OF_ORDER_HINT);
-    if (source === INGESTER || isOwn || maxTimeMs > (await this.shippedUntilMs())) return false;
+    if (source === INGESTER || compaction.hints?.includes(OUT_OF_ORDER_HINT)) return false;
+    const endsWithParent = shippedParents.some((parent) => parent.maxTimeMs >= maxTimeMs);
+    if (!endsWithParent && maxTimeMs > (await this.shippedUntilMs())) return false;
     const thanos = await this.#thanosSection(meta);
     const upload = { tenant, directory: `${directory}/${ulid}`, meta: { ...meta, thanos } };
     const deletion = await deletionOfBackfill(upload, this.#deps);

@@ -345,6 +345,36 @@ test("an old block waits for a deletion if it was moved in after the request, an
   assert.deepEqual([shipper.isShipped(ulid(2)), shipper.isShipped(ulid(3))], [false, true]);
 });
 
+for (const [maxTimeMs, waits] of [
+  [10, true],
+  [20, false],
+] as const) {
+  test(`a block that Prometheus has merged with ${waits ? "a backfill waits for a deletion, also after a restart" : "newer samples does not wait"}`, async () => {
+    const port = new Port();
+    const options = { source: "sidecar", levelMax: Infinity };
+    await port.write(1);
+    await port.shipper(options).ship();
+    const deletion = {
+      id: ulid(9),
+      selectors: ["m"],
+      minTimeMs: 0,
+      maxTimeMs: 5,
+      requestedAtMs: -1,
+    };
+    await changeDeletions(port.bucket, "t", () => [deletion]);
+    await port.files.removeDirectory(`${DIRECTORY}/${ulid(1)}`);
+    const parents = [
+      { ulid: ulid(1), minTimeMs: 0, maxTimeMs: 10 },
+      { ulid: ulid(2), minTimeMs: 0, maxTimeMs },
+    ];
+    await port.write(3, { level: 2, history: { parents }, minTimeMs: 0, maxTimeMs });
+    const ship = async () => (await port.shipper(options).ship()).uploaded;
+    assert.deepEqual([await ship(), await ship()], [waits ? 0 : 1, 0]);
+    await finishDeletions(port.bucket, "t", [deletion], 99);
+    assert.equal(await ship(), waits ? 1 : 0);
+  });
+}
+
 test("a failed upload does not make a sidecar forget the parents of a later block", async () => {
   const port = new Port();
   const options = { source: "sidecar", levelMax: Infinity };
