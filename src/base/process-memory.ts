@@ -2,7 +2,9 @@
  * The one account of a process's memory (decision 38). Owners enter what lasts. Requests get a share of what that leaves, as the limits
  * of their budgets (memory-budget.ts). A tenant may add to what lasts only while enough stays free, and the larger it is, the more that is.
  */
+
 import { OpError } from "./errors.ts";
+import { mib } from "./spare-memory.ts";
 
 const MEMORY_OWNERS = [
   "runtime",
@@ -196,8 +198,4 @@ function add<Key>(sums: Map<Key, number>, key: Key, bytes: number): void {
   const sum = (sums.get(key) ?? 0) + bytes;
   if (sum > 0) sums.set(key, sum);
   else sums.delete(key);
-}
-
-function mib(bytes: number): string {
-  return `${Math.round(bytes / 2 ** 20)} MiB`;
 }

@@ -76,6 +76,6 @@ export class SpareMemory {
 
 export const UNLIMITED_MEMORY = new SpareMemory();
 
-function mib(bytes: number): string {
+export function mib(bytes: number): string {
   return `${Math.round(bytes / 2 ** 20)} MiB`;
 }

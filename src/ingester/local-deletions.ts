@@ -18,6 +18,7 @@ import { untilAborted } from "../base/until-aborted.ts";
 import type { BucketTrust } from "../blocks/bucket-trust.ts";
 import { type PastDeletion, readDeletionHistory } from "../blocks/deletions/deletions-store.ts";
 import type { Bucket } from "../objstore/bucket.ts";
+import { isBucketDown } from "../objstore/errors.ts";
 import { parseSeriesSelector } from "../promql/syntax/series-selector.ts";
 import type { Manifest } from "../tsdb/manifest.ts";
 import { parseSegmentName } from "../tsdb/wal/format.ts";
@@ -251,8 +252,4 @@ function rangesOf({ id, selectors, minTimeMs, ...rest }: PastDeletion): DeletedR
     maxTimeMs,
     matchers: parseSeriesSelector(text),
   }));
-}
-
-function isBucketDown(error: unknown): boolean {
-  return error instanceof OpError && error.code === "object-storage-unavailable";
 }

@@ -1,4 +1,5 @@
 /** Uploads the blocks of all tenants to the bucket, a few at a time. During an outage it backs off, and blocks stay on disk. */
+
 import { type Clock, every, type Timer } from "../base/clock.ts";
 import { within } from "../base/deadline.ts";
 import { CorruptionError, OpError } from "../base/errors.ts";
@@ -13,6 +14,7 @@ import type { DeletedTenants } from "../blocks/deleted-tenants.ts";
 import { Shipper } from "../blocks/shipper.ts";
 import { inBucketSinceMs } from "../blocks/upload-proof.ts";
 import type { Bucket } from "../objstore/bucket.ts";
+import { isBucketDown } from "../objstore/errors.ts";
 import type { BlockMeta } from "../tsdb/block/block-meta.ts";
 import type { DiskState } from "./disk-state.ts";
 import { LocalDeletions } from "./local-deletions.ts";
@@ -233,7 +235,8 @@ export class Shipping {
           if (isLive(name)) await this.#shipTenant(name);
         } catch (error) {
           if (isLive(name)) failures.push(error);
-          isDown ||= this.#stopped.signal.aborted || isOfBucket(error);
+          // Denied access may concern one tenant only, since each can have its own encryption key.
+          isDown ||= this.#stopped.signal.aborted || isBucketDown(error);
         }
       }
     };
@@ -318,9 +321,4 @@ export class Shipping {
 function changedOnDisk(file: string, what: string): CorruptionError {
   const text = `the block cannot be uploaded: ${what}; restore it, or restart to count it as lost`;
   return new CorruptionError(text, { file, offsetBytes: 0 });
-}
-
-/** Reports whether an error affects all tenants. Denied access may not, since each tenant can have its own encryption key. */
-function isOfBucket(error: unknown): boolean {
-  return error instanceof OpError && error.code === "object-storage-unavailable";
 }

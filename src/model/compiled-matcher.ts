@@ -288,3 +288,8 @@ function syntaxMessage(pattern: string, error: unknown): string {
   const reason = error instanceof RE2JSException ? error.message : "expression too large";
   return `error parsing regexp: ${reason}`;
 }
+
+/** For relabelling and label_replace, as in Prometheus 3: anchored at both ends, and `.` matches newlines. */
+export function compileAnchored(pattern: string): RE2JS {
+  return RE2JS.compile(`^(?s:${pattern})$`);
+}

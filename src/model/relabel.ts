@@ -1,8 +1,10 @@
 /** Prometheus' relabelling: https://prometheus.io/docs/prometheus/latest/configuration/configuration/#relabel_config */
+
 import { hash } from "node:crypto";
 import { RE2JS } from "re2js";
 import { errorMessage } from "../base/errors.ts";
 import { compareText } from "../base/text-order.ts";
+import { compileAnchored } from "./compiled-matcher.ts";
 import type { Limits, MetricRelabelConfig } from "./limits.ts";
 import { expandTemplate } from "./regex-template.ts";
 
@@ -46,7 +48,7 @@ function problemOf(rule: Rule, scheme: Scheme): string | undefined {
   const { action, target_label: target } = rule;
   try {
     RE2JS.compile(rule.regex);
-    anchored(rule.regex);
+    compileAnchored(rule.regex);
   } catch (error) {
     return `regex: ${errorMessage(error)}`;
   }
@@ -55,7 +57,7 @@ function problemOf(rule: Rule, scheme: Scheme): string | undefined {
   const source = rule.source_labels.find((name) => !mayBeSent(name, scheme));
   if (source !== undefined) return `source_labels: "${source}" is not a label name`;
   const isFilter = action === "keep" || action === "drop";
-  if (isFilter && rule.source_labels.length === 0 && !anchored(rule.regex).testExact("")) {
+  if (isFilter && rule.source_labels.length === 0 && !compileAnchored(rule.regex).testExact("")) {
     return `the action ${action} needs source_labels for its regex`;
   }
   if (WITHOUT_TARGET.has(action)) return undefined;
@@ -73,7 +75,7 @@ export function compileRelabel(configs: readonly MetricRelabelConfig[], scheme: 
 
 function compileRule(rule: Rule, scheme: Scheme): Relabel {
   const { target_label: target, replacement } = rule;
-  const regex = anchored(rule.regex);
+  const regex = compileAnchored(rule.regex);
   const source = (labels: Map<string, string>): string =>
     rule.source_labels.map((name) => labels.get(name) ?? "").join(rule.separator);
   switch (rule.action) {
@@ -120,10 +122,6 @@ function compileRule(rule: Rule, scheme: Scheme): Relabel {
         return true;
       };
   }
-}
-
-function anchored(pattern: string): RE2JS {
-  return RE2JS.compile(`^(?s:${pattern})$`);
 }
 
 function set(labels: Map<string, string>, name: string, value: string): true {

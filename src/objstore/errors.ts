@@ -11,6 +11,10 @@ export function unavailable(bucket: string, doing: string, cause: unknown): OpEr
   );
 }
 
+export function isBucketDown(error: unknown): boolean {
+  return error instanceof OpError && error.code === "object-storage-unavailable";
+}
+
 /** An operator has to act. `reason` says what is wrong and which key of the configuration to look at. */
 export function refused(bucket: string, doing: string, reason: string, cause?: unknown): OpError {
   return new OpError(

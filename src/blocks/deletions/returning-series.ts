@@ -1,13 +1,15 @@
 /**
  * Prometheus keeps the series that are deleted from the bucket, and can compact them into a block that has to be uploaded because it
  * also has new samples. Nothing tells them from a backfill, so they stay, and the operator is told.
- * A block that is plainly a backfill waits while a deletion of its range is pending.
+ * A block that is plainly a backfill waits while a deletion of its range is pending. Prometheus drops its blocks in the end, so no
+ * fault of these checks but an outage of the bucket may hold up uploads.
  */
-import { OpError } from "../../base/errors.ts";
+
 import type { FileSystem } from "../../base/file-system.ts";
 import type { Logger } from "../../base/logger.ts";
 import { ulidTimeMs } from "../../base/ulid.ts";
 import type { Bucket } from "../../objstore/bucket.ts";
+import { isBucketDown } from "../../objstore/errors.ts";
 import type { BlockMeta } from "../../tsdb/block/block-meta.ts";
 import { openLocalBlock } from "../../tsdb/block/local-block.ts";
 import { STEP_BACK_MS } from "../bucket-time.ts";
@@ -72,9 +74,4 @@ export async function deletionOfBackfill(
     );
     return undefined;
   }
-}
-
-/** Prometheus drops its blocks in the end, so no other fault may hold up uploads. */
-function isBucketDown(error: unknown): boolean {
-  return error instanceof OpError && error.code === "object-storage-unavailable";
 }

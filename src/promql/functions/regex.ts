@@ -3,11 +3,6 @@ import { RE2JS } from "re2js";
 import { isRegexNeeded, REGEX_SIZE_MAX } from "../../model/compiled-matcher.ts";
 import { PATTERN_COST, patternSize } from "../../model/pattern-size.ts";
 
-/** Regular expressions of label_replace: Go's syntax, linear time, anchored at both ends, and `.` matches newlines, as in Prometheus 3. */
-export function compileAnchored(pattern: string): RE2JS {
-  return RE2JS.compile(`^(?s:${pattern})$`);
-}
-
 /** What the regular expressions of one query cost: those that need the engine, in the measure of `patternSize`. */
 export class RegexBudget {
   #left = REGEX_SIZE_MAX;

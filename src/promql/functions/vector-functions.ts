@@ -1,5 +1,6 @@
 import { must } from "../../base/assert.ts";
 import type { OpError } from "../../base/errors.ts";
+import { compileAnchored } from "../../model/compiled-matcher.ts";
 import { expandTemplate } from "../../model/regex-template.ts";
 import {
   droppingNames,
@@ -25,7 +26,6 @@ import { evaluateHistogramFunction } from "./histogram.ts";
 import { evaluateInfo } from "./info.ts";
 import { evaluateMeasure } from "./native-histogram.ts";
 import { comesBefore } from "./natural-order.ts";
-import { compileAnchored } from "./regex.ts";
 
 /** Functions of instant vectors (range functions are in range-functions.ts). */
 export function evaluateVectorFunction(
