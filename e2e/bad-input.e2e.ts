@@ -236,6 +236,29 @@ describe("samples", () => {
     assert.equal((await api.instant("ends", NOW_MS)).result.length, 0);
   });
 
+  test("stale markers keep their bits in optimized code, and in a block", async () => {
+    await using own = await temporaryFolder("stale");
+    await using server = await Muninn.start({ dataDirectory: own.path, flags: [] });
+    const api = new Api(`${server.url}/prometheus`, "many-ends");
+    const all = (timeMs: number, value: number) =>
+      Array.from({ length: 2000 }, (_, i) =>
+        series({ __name__: "ends", i: `${i}` }, timeMs, value),
+      );
+    for (let round = 0; round < 40; round++) {
+      const value = round % 2 === 0 ? 1 : STALE_NAN.getFloat64(0);
+      const answer = await server.push("many-ends", all(NOW_MS - 40 + round, value));
+      assert.equal(answer.status, 200, answer.body);
+    }
+    const count = async () => (await api.instant("sum(count_over_time(ends[1m]))", NOW_MS)).result;
+    const expected = [{ metric: {}, value: [NOW_MS / 1000, "40000"] }];
+    assert.deepEqual(await count(), expected);
+    const flush = await server.request("/ingester/flush?wait=true&tenant=many-ends", {
+      method: "POST",
+    });
+    assert.equal(flush.status, 204, flush.body);
+    assert.deepEqual(await count(), expected);
+  });
+
   test("timestamps at the edges of int64", async () => {
     const latest = await muninn.push(TENANT, [series({ __name__: "edge" }, 2n ** 63n - 1n)]);
     check(latest, 400, /err-mimir-too-far-in-future/);

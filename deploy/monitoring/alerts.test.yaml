@@ -220,28 +220,6 @@ tests:
           - labels: '{job="muninn", user="x"}'
             value: 1
 
-  - name: MuninnMemoryNearlyFull
-    interval: 1m
-    input_series:
-      - series: muninn_memory_bytes{job="muninn", instance="a", owner="heads"}
-        values: 60x20
-      - series: muninn_memory_bytes{job="muninn", instance="a", owner="runtime"}
-        values: 20x20
-      - series: muninn_memory_capacity_bytes{job="muninn", instance="a"}
-        values: 100x20
-      - series: muninn_memory_bytes{job="muninn", instance="b", owner="heads"}
-        values: 60x20
-      - series: muninn_memory_bytes{job="muninn", instance="b", owner="caches"}
-        values: 40x20
-      - series: muninn_memory_capacity_bytes{job="muninn", instance="b"}
-        values: 100x20
-    promql_expr_test:
-      - expr: sum without (alertname, alertstate, severity) (ALERTS{alertname="MuninnMemoryNearlyFull", alertstate="firing"})
-        eval_time: 6m
-        exp_samples:
-          - labels: '{job="muninn", instance="a"}'
-            value: 1
-
   - name: MuninnIngesterNearLimit
     interval: 1m
     input_series:
@@ -268,6 +246,28 @@ tests:
           - labels: '{job="muninn", instance="a", limit="max_series"}'
             value: 1
           - labels: '{job="muninn", instance="b", limit="max_tenants"}'
+            value: 1
+
+  - name: MuninnMemoryNearlyFull
+    interval: 1m
+    input_series:
+      - series: muninn_memory_bytes{job="muninn", instance="a", owner="heads"}
+        values: 60x20
+      - series: muninn_memory_bytes{job="muninn", instance="a", owner="runtime"}
+        values: 20x20
+      - series: muninn_memory_capacity_bytes{job="muninn", instance="a"}
+        values: 100x20
+      - series: muninn_memory_bytes{job="muninn", instance="b", owner="heads"}
+        values: 60x20
+      - series: muninn_memory_bytes{job="muninn", instance="b", owner="caches"}
+        values: 40x20
+      - series: muninn_memory_capacity_bytes{job="muninn", instance="b"}
+        values: 100x20
+    promql_expr_test:
+      - expr: sum without (alertname, alertstate, severity) (ALERTS{alertname="MuninnMemoryNearlyFull", alertstate="firing"})
+        eval_time: 6m
+        exp_samples:
+          - labels: '{job="muninn", instance="a"}'
             value: 1
 
   - name: MuninnWalBlocked

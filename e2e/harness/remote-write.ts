@@ -16,6 +16,11 @@ export interface Series {
   readonly histograms?: readonly Uint8Array[];
 }
 
+/** Optimized code sets a NaN's quiet bit, and keeps the rest of its payload. */
+function isStaleMarker(value: number): boolean {
+  return Number.isNaN(value) && new Uint32Array(Float64Array.of(value).buffer)[0] === 2;
+}
+
 /** The protobuf message, not compressed. Labels go out in the order given. */
 export function encodeWriteRequest(series: readonly Series[]): Uint8Array {
   const request = Writer.create();
@@ -29,7 +34,8 @@ export function encodeWriteRequest(series: readonly Series[]): Uint8Array {
     }
     for (const { timestampMs, value } of samples) {
       request.uint32(tag(2, BYTES)).fork();
-      request.uint32(tag(1, FIXED64)).double(value);
+      if (isStaleMarker(value)) request.uint32(tag(1, FIXED64)).fixed32(2).fixed32(0x7ff00000);
+      else request.uint32(tag(1, FIXED64)).double(value);
       // As text: a number cannot hold the edges of int64, and the writer does not take a bigint.
       request.uint32(tag(2, VARINT)).int64(String(timestampMs));
       request.ldelim();

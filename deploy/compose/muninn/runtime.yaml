@@ -1,6 +1,5 @@
 # Limits per tenant. The nodes read this file again every 10 seconds.
-#
-# overrides:
-#   demo:
-#     compactor_blocks_retention_period: 90d
-overrides: {}
+overrides:
+  demo:
+    # Older samples are then read from the smaller, lossless copies.
+    compactor_retention_raw: 7d

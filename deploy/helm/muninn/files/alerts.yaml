@@ -144,6 +144,17 @@ groups:
           summary: "{{ $labels.instance }} is at {{ $value | humanizePercentage }} of {{ $labels.limit }}."
           runbook: docs/operate/runbook.md#muninningesternearlimit
 
+      - alert: MuninnMemoryNearlyFull
+        expr: |
+          sum without (owner) (muninn_memory_bytes{job=~".*muninn.*", owner!~"caches|requests"})
+            / muninn_memory_capacity_bytes{job=~".*muninn.*"} > 0.75
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} has taken {{ $value | humanizePercentage }} of its memory for lasting data."
+          runbook: docs/operate/runbook.md#muninnmemorynearlyfull
+
       - alert: MuninnWalBlocked
         expr: muninn_wal_blocked{job=~".*muninn.*"} == 1 or muninn_exemplars_wal_blocked{job=~".*muninn.*"} == 1
         for: 1m
