@@ -1,6 +1,7 @@
 /**
  * Makes TLS clients that have no CA of their own trust the system's, found as Go programs find them, besides Node's. Node's
  * `--use-system-ca` cannot be set once the process runs, and knows neither lists in SSL_CERT_DIR nor every distribution.
+ * As in Go, a trusted certificate need not be a root, whether it is the system's or in a CA file of a client or server.
  * It holds for the calling thread; worker threads open no connections.
  */
 import { X509Certificate } from "node:crypto";
@@ -30,18 +31,15 @@ export function trustSystemCas(env: Environment, warn: Warn): { forget(): void }
   const { createSecureContext } = tls;
   let ofNode: string[] | undefined;
   let trusted: string[] | undefined;
-  // Every client, whichever library makes it, gets its context here.
+  // Every client and server gets its context here. Node's servers do not pass `allowPartialTrustChain` on.
   tls.createSecureContext = (options?: SecureContextOptions) => {
-    if (options?.ca) return createSecureContext(options);
-    // Node has it since 24.5.
-    const hasDefault = typeof tls.setDefaultCACertificates === "function";
-    if (trusted === undefined) {
+    if (!options?.ca && trusted === undefined) {
       ofNode ??= tls.getCACertificates("default");
       const ofKeychain = process.platform === "linux" ? [] : tls.getCACertificates("system");
       trusted = [...ofNode, ...ofKeychain, ...readSystemCas(env, warn)];
-      if (hasDefault) tls.setDefaultCACertificates(trusted);
+      tls.setDefaultCACertificates(trusted);
     }
-    return createSecureContext(hasDefault ? options : { ...options, ca: trusted });
+    return createSecureContext({ ...options, allowPartialTrustChain: true });
   };
   return {
     forget() {
