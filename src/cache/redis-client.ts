@@ -126,6 +126,10 @@ function connectionOptions(options: RedisClientOptions) {
     db: database,
     connectTimeout: options.connectTimeoutMs,
     commandTimeout: options.commandTimeoutMs,
+    // A command's timeout leaves a silent connection open. One slow reply is no reason to drop it.
+    socketTimeout: options.commandTimeoutMs + options.connectTimeoutMs,
+    // After a switchover the address leads to the new primary, but this connection still to the old one.
+    reconnectOnError: ({ message }: Error) => /^(?:READONLY|MASTERDOWN) /.test(message),
     // A read must not wait for a server that is away.
     enableOfflineQueue: false,
     maxRetriesPerRequest: 0,
