@@ -283,10 +283,12 @@ describe("clients made for the peers", { skip: unlessInstalled("prometheus") }, 
       assert.ok(wanted.length >= 14);
       assert.deepEqual(await stored(scraper.url, `{__name__=~"${names}|h",via="${via}"}`), wanted);
     }
-    const buckets = await vector(scraper.url, "sort(custom_bucket)");
-    assert.deepEqual(
-      buckets.map(({ metric, value }) => `${metric["le"]} ${value?.[1]}`),
-      ["1.0 0", "2.0 3", "+Inf 7"],
-    );
+    for (const via of ["text", "protobuf"]) {
+      const buckets = await vector(scraper.url, `sort(custom_bucket{via="${via}"})`);
+      assert.deepEqual(
+        buckets.map(({ metric, value }) => `${metric["le"]} ${value?.[1]}`),
+        ["1.0 0", "2.0 3", "+Inf 7"],
+      );
+    }
   });
 });

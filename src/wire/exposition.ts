@@ -68,12 +68,37 @@ function quoted(text: string): string {
   return `"${text.replace(/[\\"\n]/g, (found) => (found === "\n" ? "\\n" : `\\${found}`))}"`;
 }
 
-export function typeLine(name: string): string {
-  return `# TYPE ${CLASSIC_METRIC.test(name) ? name : quoted(name)} untyped\n`;
+/** The text format has no gauge histograms. */
+export function typeLine(name: string, familyType: number): string {
+  const type = familyType === FAMILY_TYPES.untyped ? "untyped" : "histogram";
+  return `# TYPE ${CLASSIC_METRIC.test(name) ? name : quoted(name)} ${type}\n`;
 }
 
-/** `labels` are without the name, and at least one. */
-export function sampleLine(name: string, labels: Labels, value: string, timeMs: number): string {
+/** Undefined for a histogram that text cannot express. `labels` are without the name, and at least one. */
+export function sampleText(
+  name: string,
+  labels: Labels,
+  value: number | Histogram,
+  timeMs: number,
+  format: (value: number) => string,
+): string | undefined {
+  if (typeof value === "number") return sampleLine(name, labels, format(value), timeMs);
+  // A second `le` would fail the whole scrape.
+  if (value.schema !== CUSTOM_BUCKETS_SCHEMA || labels.some((label) => label.name === "le"))
+    return undefined;
+  const { totals, count } = classicCounts(value);
+  const buckets = [...totals, count].map((total, index) => {
+    const le = { name: "le", value: format(value.customValues[index] ?? Infinity) };
+    return sampleLine(`${name}_bucket`, [...labels, le], format(total), timeMs);
+  });
+  return [
+    ...buckets,
+    sampleLine(`${name}_sum`, labels, format(value.sum), timeMs),
+    sampleLine(`${name}_count`, labels, format(count), timeMs),
+  ].join("");
+}
+
+function sampleLine(name: string, labels: Labels, value: string, timeMs: number): string {
   const pairs = labels.map(
     (label) =>
       `${CLASSIC_LABEL.test(label.name) ? label.name : quoted(label.name)}=${quoted(label.value)}`,
@@ -181,11 +206,12 @@ function histogramFields(histogram: Histogram): object {
   const isFloat = histogram.isFloat && count > 0;
   const counted = (value: number): object => (isFloat ? { countFloat: value } : { count: value });
   if (schema === CUSTOM_BUCKETS_SCHEMA) {
-    const buckets = cumulativeCounts(histogram).map((total, index) => ({
+    const classic = classicCounts(histogram);
+    const buckets = classic.totals.map((total, index) => ({
       upperBound: histogram.customValues[index],
       ...counted(total),
     }));
-    return { ...counted(count), sum, buckets };
+    return { ...counted(classic.count), sum, buckets };
   }
   const counts = isFloat
     ? {
@@ -207,8 +233,9 @@ function deltas(counts: readonly number[]): number[] {
   return counts.map((count, index) => count - (counts[index - 1] ?? 0));
 }
 
-/** Up to each custom bound. The format has no custom buckets, so they become those of a classic histogram. */
-function cumulativeCounts({ positiveSpans, positiveBuckets, customValues }: Histogram): number[] {
+/** The formats have no custom buckets, so they become those of a classic histogram: `totals` up to each bound, and `count` up to +Inf. */
+function classicCounts(histogram: Histogram): { totals: number[]; count: number } {
+  const { positiveSpans, positiveBuckets, customValues } = histogram;
   const counts = new Map<number, number>();
   let index = 0;
   for (const { offset, length } of positiveSpans) {
@@ -216,8 +243,11 @@ function cumulativeCounts({ positiveSpans, positiveBuckets, customValues }: Hist
     for (let i = 0; i < length; i++) counts.set(index++, positiveBuckets[counts.size] ?? 0);
   }
   let total = 0;
-  return customValues.map((_, bucket) => {
+  const totals = customValues.map((_, bucket) => {
     total += counts.get(bucket) ?? 0;
     return total;
   });
+  // Rounding can leave a computed count below the sum of the buckets, which would make the last bucket negative.
+  const count = Math.max(histogram.count, total + (counts.get(customValues.length) ?? 0));
+  return { totals, count };
 }

@@ -118,3 +118,42 @@ test("a series that has ended is left out, and the text says that it lacks nativ
     /^# 1 series of native histograms are left out.*\n# TYPE nan untyped\nnan\{instance=""\} NaN 2\n$/,
   );
 });
+
+test("text has a histogram with custom buckets as a classic one", () => {
+  const textOf = (labels: Record<string, string>, fields: object): string => {
+    const value = histogram({
+      schema: -53,
+      zeroThreshold: 0,
+      zeroCount: 0,
+      customValues: [0.5, 1, 2.5],
+      positiveSpans: [
+        { offset: 0, length: 1 },
+        { offset: 1, length: 2 },
+      ],
+      positiveBuckets: [1, 2, 4],
+      count: 7,
+      sum: 20.5,
+      ...fields,
+    });
+    const set = seriesSet([{ labels, chunks: mixedChunks([[2, value]]) }]);
+    const exposition = { format: "text", escaping: "allow-utf-8" } as const;
+    const parts = [{ set, minTimeMs: 0, maxTimeMs: 2 }];
+    return Buffer.from(exposeNewest(parts, exposition, () => undefined)).toString();
+  };
+  assert.equal(
+    textOf({ __name__: "h", instance: "a" }, {}),
+    `# TYPE h histogram
+h_bucket{instance="a",le="0.5"} 1 2
+h_bucket{instance="a",le="1"} 1 2
+h_bucket{instance="a",le="2.5"} 3 2
+h_bucket{instance="a",le="+Inf"} 7 2
+h_sum{instance="a"} 20.5 2
+h_count{instance="a"} 7 2
+`,
+  );
+  assert.match(
+    textOf({ __name__: "a.b" }, { isFloat: true, count: 6.999 }),
+    /^\{"a.b_bucket",instance="",le="\+Inf"\} 7 2\n.*\n\{"a.b_count",instance=""\} 7 2$/m,
+  );
+  assert.match(textOf({ __name__: "h", le: "1" }, {}), /^# 1 series .* left out.*\n$/);
+});

@@ -17,7 +17,7 @@ import {
   encodeMetric,
   escapedName,
   familyTypeOf,
-  sampleLine,
+  sampleText,
   typeLine,
 } from "../../wire/exposition.ts";
 import { decodeHistogram, STALE_BITS } from "../../wire/histogram.ts";
@@ -57,11 +57,13 @@ export function exposeNewest(
     const labels = exposedLabels(table.toLabels(labelSet), escaping);
     let bytes: Uint8Array;
     if (format === "protobuf") bytes = encodeMetric(labels, value, timeMs);
-    else if (typeof value === "number") {
-      bytes = Buffer.from(sampleLine(name, labels, formatShort(value), timeMs));
-    } else {
-      leftOut++;
-      continue;
+    else {
+      const text = sampleText(name, labels, value, timeMs, formatShort);
+      if (text === undefined) {
+        leftOut++;
+        continue;
+      }
+      bytes = Buffer.from(text);
     }
     const families = metrics.get(name) ?? new Map<number, Uint8Array[]>();
     const family = families.get(familyTypeOf(value)) ?? [];
@@ -74,7 +76,7 @@ export function exposeNewest(
   for (const [name, families] of [...metrics].sort(([a], [b]) => compareText(a, b))) {
     for (const [type, family] of families) {
       if (format === "protobuf") pieces.push(encodeFamily(name, type, family));
-      else pieces.push(Buffer.from(typeLine(name)), Buffer.concat(family));
+      else pieces.push(Buffer.from(typeLine(name, type)), Buffer.concat(family));
     }
   }
   return joinBytes(pieces);
