@@ -279,3 +279,65 @@ test("a faulty manifest is named with its line, and never skipped", async () => 
     assert.equal(status, 1);
   }
 });
+
+test("subfolders may reuse the names of files and groups", async (t) => {
+  const api = await serve(t, {});
+  const same = file(group("g"));
+  const files = {
+    "rules.yaml": same,
+    "a/rules.yaml": same,
+    "b/rules.yaml": same,
+    "b/c/rules.yml": same,
+    "b/named.yaml": `namespace: own\n${same}`,
+  };
+  assert.equal((await sync(api, files)).status, 0);
+  const namespaces = ["a/rules", "b/c/rules", "b/rules", "own", "rules"];
+  assert.deepEqual(Object.keys(api.stored).toSorted(), namespaces);
+  for (const paths of [
+    ["/r/a", "/r/b"],
+    ["/r/a/rules.yaml", "/r/b/rules.yaml"],
+  ]) {
+    assert.equal((await run(files, ["check", ...paths])).status, 0);
+  }
+  const twice = await sync(api, { ...files, "a/named.yaml": files["b/named.yaml"] });
+  assert.match(twice.text, /namespace "own", group "g" is defined more than once/);
+});
+
+test("manifests that Kubernetes tells apart get different namespaces", async (t) => {
+  const api = await serve(t, {});
+  const plain = documents(manifest({ name: "x" }, group("g")));
+  const files = {
+    "both.yaml": documents(
+      manifest({ namespace: "a-b", name: "c" }, group("g")),
+      manifest({ namespace: "a", name: "b-c" }, group("g")),
+    ),
+    "one/m.yaml": plain,
+    "two/m.yaml": plain,
+    "two/alone.json": JSON.stringify(manifest({ name: "y" }, group("g")), null, "\t"),
+    "two/dashboard.json": "{}",
+  };
+  assert.equal((await sync(api, files)).status, 0);
+  assert.deepEqual(Object.keys(api.stored).toSorted(), ["a-b/c", "a/b-c", "one/x", "two/x", "y"]);
+  const twice = await sync(api, { ...files, "one/again.yaml": plain });
+  assert.match(twice.text, /namespace "one\/x", group "g" is defined more than once/);
+});
+
+test("a manifest may have what the Prometheus Operator drops or converts", async (t) => {
+  const api = await serve(t, {});
+  const rules = [
+    { alert: "A", expr: 1, for: "", labels: { page: true, level: 2 } },
+    { record: "r", expr: "up", for: "", metadata: { type: "Gauge", help: "h" } },
+  ];
+  const loose = { name: "g", interval: "", partial_response_strategy: "WARN", rules };
+  const { status, text } = await sync(api, { "m.yaml": documents(manifest({ name: "a" }, loose)) });
+  assert.equal(status, 0, text);
+  assert.match(text, /metadata is ignored/);
+  const stored = [
+    { alert: "A", expr: "1", labels: { level: "2", page: "true" } },
+    { record: "r", expr: "up" },
+  ];
+  assert.deepEqual(api.stored["a"], [{ name: "g", rules: stored }]);
+  // Prometheus refuses these in its own files.
+  const plain = await run({ "p.yaml": file(loose) }, ["check", "/r"]);
+  assert.match(plain.text, /interval must be a duration.*\n.*for must be a duration/);
+});

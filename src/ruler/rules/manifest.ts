@@ -6,7 +6,8 @@ import type { Tree } from "./yaml-tree.ts";
 const KIND = "PrometheusRule";
 
 export interface ManifestVisitor {
-  readonly onRules: (namespace: string, groups: Tree | undefined) => void;
+  /** `identity`: the object's namespace, if it has one, and its name. */
+  readonly onRules: (identity: readonly string[], groups: Tree | undefined) => void;
   readonly onOther: (kind: string) => void;
 }
 
@@ -50,10 +51,10 @@ function readRules(reader: TreeReader, tree: Tree, visitor: ManifestVisitor): vo
     "status",
   ]);
   const metadata = reader.entries(top("metadata"), "metadata");
-  const [namespace, name] = ["namespace", "name"].map((key) =>
+  const [namespace, name = ""] = ["namespace", "name"].map((key) =>
     reader.text(metadata.get(key)?.value, `metadata.${key}`),
   );
   if (!name) reader.problem((top("metadata") ?? tree).offset, `a ${KIND} needs metadata.name`);
   const spec = reader.fields(top("spec"), "spec", ["groups"]);
-  visitor.onRules([namespace, name].filter(Boolean).join("-"), spec("groups"));
+  visitor.onRules(namespace ? [namespace, name] : [name], spec("groups"));
 }

@@ -41,6 +41,11 @@ export function parseRuleGroup(
   return reader.result(reader.onlyGroup());
 }
 
+export interface FileNamespace extends RuleNamespace {
+  /** Of a manifest: `NAMESPACE/NAME`, which tells apart objects whose `name` is the same. */
+  readonly objectName: string | undefined;
+}
+
 /**
  * A file for the tools. Each document is mimirtool's (`groups` and an optional `namespace`) or a
  * Kubernetes manifest. `isOther`: the file has only objects of other kinds.
@@ -49,19 +54,22 @@ export function parseNamespaceFile(
   input: Input,
   defaultNamespace: string,
   options: RuleParseOptions = {},
-): ParsedRules<RuleNamespace[]> & { readonly isOther: boolean } {
+): ParsedRules<FileNamespace[]> & { readonly isOther: boolean } {
   const reader = new Reader(input, options);
-  const namespaces: RuleNamespace[] = [];
+  const namespaces: FileNamespace[] = [];
   const groupNames = new Map<string, Set<string>>();
-  const add = (name: string, list: Tree | undefined): void => {
-    const names = groupNames.get(name) ?? new Set();
-    groupNames.set(name, names);
-    namespaces.push({ name, groups: reader.groups(list, names) });
+  const add = (name: string, list: Tree | undefined, objectName?: string): void => {
+    const names = groupNames.getOrInsert(objectName ?? name, new Set());
+    namespaces.push({ name, objectName, groups: reader.groups(list, names) });
   };
   const otherKinds = new Set<string>();
   for (const document of reader.documents) {
-    if (isManifest(document)) {
-      readManifest(reader, document, { onRules: add, onOther: (kind) => otherKinds.add(kind) });
+    reader.isInManifest = isManifest(document);
+    if (reader.isInManifest) {
+      readManifest(reader, document, {
+        onRules: (identity, list) => add(identity.join("-"), list, identity.join("/")),
+        onOther: (kind) => otherKinds.add(kind),
+      });
     } else {
       const top = reader.fields(document, "the file", ["namespace", "groups"]);
       add(reader.text(top("namespace"), "namespace") || defaultNamespace, top("groups"));
@@ -103,6 +111,7 @@ const RULE_KEYS = [
   "keep_firing_for",
   "labels",
   "annotations",
+  "metadata",
 ] as const;
 /** A rule has about 70. All tenants share the thread that parses. */
 export const GROUP_TOKENS_MAX = 100_000;
@@ -110,6 +119,7 @@ export const GROUP_TOKENS_MAX = 100_000;
 const LIMIT_MAX = 2 ** 31 - 1;
 
 class Reader extends TreeReader {
+  isInManifest = false;
   readonly #options: RuleParseOptions;
   readonly #validates: boolean;
 
@@ -160,7 +170,7 @@ class Reader extends TreeReader {
     const align = "align_evaluation_time_on_interval";
     const group: RuleGroup = {
       name: this.text(field("name"), "name"),
-      intervalMs: this.duration(field("interval"), "interval") ?? 0,
+      intervalMs: this.#durationOrZero(field("interval"), "interval"),
       queryOffsetMs: this.duration(field("query_offset"), "query_offset"),
       evaluationDelayMs: this.duration(field("evaluation_delay"), "evaluation_delay"),
       limit: this.#limit(field("limit")),
@@ -204,15 +214,30 @@ class Reader extends TreeReader {
     if (record !== "" && alert !== "") {
       this.problem(tree.offset, "only one of 'record' and 'alert' must be set");
     }
+    this.#noteMetadata(field("metadata"), record !== "");
     return {
       kind: record === "" ? "alert" : "record",
       name: record || alert,
       expr: this.text(field("expr"), "expr"),
-      forMs: this.duration(field("for"), "for") ?? 0,
+      forMs: this.#durationOrZero(field("for"), "for"),
       keepFiringForMs: this.duration(field("keep_firing_for"), "keep_firing_for") ?? 0,
       labels: this.labels(field("labels"), "labels"),
       annotations: this.labels(field("annotations"), "annotations"),
     };
+  }
+
+  /** The help, type and unit of a recorded metric. */
+  #noteMetadata(tree: Tree | undefined, isRecording: boolean): void {
+    if (tree === undefined) return;
+    this.fields(tree, "metadata", ["help", "type", "unit"]);
+    if (isRecording) this.warn(tree.offset, "metadata is ignored: recorded metrics have none");
+    else this.problem(tree.offset, "only a recording rule can have metadata");
+  }
+
+  /** The Prometheus Operator drops an empty `interval` or `for`, as Helm templates leave them. */
+  #durationOrZero(tree: Tree | undefined, key: string): number {
+    const isDropped = this.isInManifest && tree?.kind === "text" && tree.text === "";
+    return isDropped ? 0 : (this.duration(tree, key) ?? 0);
   }
 
   #limit(tree: Tree | undefined): number {

@@ -1,7 +1,8 @@
 /** The rule groups in files and folders. */
-import { basename, extname, join } from "node:path";
+import { basename, dirname, extname, join } from "node:path";
 import { errorMessage } from "../../../base/errors.ts";
 import type { FileSystem } from "../../../base/file-system.ts";
+import { decodeText } from "../../../base/file-text.ts";
 import { labelsKey, overlaid } from "../../../ruler/eval/label-sets.ts";
 import { parseNamespaceFile } from "../../../ruler/rules/parse.ts";
 import { quoted, subjectText } from "../../../ruler/rules/subject.ts";
@@ -12,6 +13,8 @@ import { RULE_FILE_BYTES_MAX } from "../../../ruler/rules/yaml-tree.ts";
 export interface LocalGroup {
   readonly file: string;
   readonly namespace: string;
+  /** Of a manifest: the namespace that it gets if another has a group of its name in `namespace`. */
+  readonly longNamespace: string | undefined;
   readonly group: RuleGroup;
 }
 
@@ -25,6 +28,8 @@ export interface RuleFiles {
 }
 
 const RULE_FILE = /\.(?:ya?ml|rules)$/i;
+/** Other JSON files, such as dashboards, often lie beside the rules. */
+const JSON_MANIFEST = /"kind"\s*:\s*"PrometheusRule(?:List)?"/;
 /** Ends a cycle of symbolic links. */
 const DEPTH_MAX = 12;
 
@@ -35,7 +40,15 @@ export async function readRuleFiles(
 ): Promise<RuleFiles> {
   const found: RuleFiles = { files: [], groups: [], empty: [], problems: [], warnings: [] };
   let isTooDeep = false;
-  const visit = async (path: string, depth: number): Promise<void> => {
+  /** By file: the folder from which its namespace is counted. Files of different ones are never synced together. */
+  const roots = new Map<string, string>();
+  const isJsonManifest = async (path: string, sizeBytes: number): Promise<boolean> =>
+    /\.json$/i.test(path) &&
+    sizeBytes <= RULE_FILE_BYTES_MAX &&
+    JSON_MANIFEST.test(decodeText(await fileSystem.readFile(path, RULE_FILE_BYTES_MAX)));
+  /** `names`: the way to `path` from the folder that was given. */
+  const visit = async (path: string, names: readonly string[]): Promise<void> => {
+    const depth = names.length;
     try {
       const { isDirectory, sizeBytes } = await fileSystem.stat(path);
       if (isDirectory) {
@@ -43,20 +56,32 @@ export async function readRuleFiles(
         if (isTooDeep) throw new Error(`folders are nested more than ${DEPTH_MAX} deep`);
         // Kubernetes keeps a second copy of a ConfigMap's files under `..data`.
         for (const name of await fileSystem.list(path)) {
-          if (!name.startsWith(".") && !isTooDeep) await visit(join(path, name), depth + 1);
+          if (!name.startsWith(".") && !isTooDeep) await visit(join(path, name), [...names, name]);
         }
-      } else if (depth > 0 && !RULE_FILE.test(path)) {
+      } else if (depth > 0 && !RULE_FILE.test(path) && !(await isJsonManifest(path, sizeBytes))) {
         found.warnings.push(`${path}: skipped: not a .yaml, .yml or .rules file`);
       } else if (sizeBytes > RULE_FILE_BYTES_MAX) {
         throw new Error(`the file is larger than ${RULE_FILE_BYTES_MAX} bytes`);
-      } else addFile(found, path, await fileSystem.readFile(path, RULE_FILE_BYTES_MAX), options);
+      } else {
+        const bytes = await fileSystem.readFile(path, RULE_FILE_BYTES_MAX);
+        addFile(found, path, names.slice(0, -1), bytes, options);
+        roots.set(path, join(dirname(path), "../".repeat(Math.max(0, depth - 1)), "."));
+      }
     } catch (error) {
       found.problems.push(`${path}: ${errorMessage(error)}`);
     }
   };
-  for (const path of paths) await visit(path, 0);
-  for (const same of Map.groupBy(found.groups, groupKey).values()) {
-    if (same.length === 1) continue;
+  for (const path of paths) await visit(path, []);
+  const repeated = (): LocalGroup[][] =>
+    [...Map.groupBy(found.groups, (one) => roots.get(one.file) + groupKey(one)).values()].filter(
+      (same) => same.length > 1,
+    );
+  const clashing = new Set(repeated().flatMap((same) => same.map((one) => one.longNamespace)));
+  for (const [at, one] of found.groups.entries()) {
+    if (one.longNamespace !== undefined && clashing.has(one.longNamespace))
+      found.groups[at] = { ...one, namespace: one.longNamespace };
+  }
+  for (const same of repeated()) {
     const files = same.map(({ file }) => file).join(", ");
     found.problems.push(`${files}: ${groupTitle(same[0] as LocalGroup)} is defined more than once`);
   }
@@ -82,10 +107,12 @@ function* equalAlerts(groups: readonly LocalGroup[]): Generator<string> {
 function addFile(
   found: RuleFiles,
   file: string,
+  subfolders: readonly string[],
   bytes: Uint8Array,
   options: ValidationOptions,
 ): void {
-  const parsed = parseNamespaceFile(bytes, basename(file, extname(file)), {
+  const inSubfolder = (name: string): string => [...subfolders, name].join("/");
+  const parsed = parseNamespaceFile(bytes, inSubfolder(basename(file, extname(file))), {
     ...options,
     fileName: file,
   });
@@ -97,9 +124,12 @@ function addFile(
   for (const warning of parsed.warnings) found.warnings.push(warning);
   if (parsed.value.length === 0 && !parsed.isOther)
     found.empty.push({ file, namespace: undefined });
-  for (const { name: namespace, groups } of parsed.value) {
+  for (const { name: namespace, objectName, groups } of parsed.value) {
+    // Without a namespace in its metadata, an object gets one from Kustomize or Helm, by its folder.
+    const longNamespace =
+      objectName?.includes("/") === false ? inSubfolder(objectName) : objectName;
     if (groups.length === 0) found.empty.push({ file, namespace });
-    for (const group of groups) found.groups.push({ file, namespace, group });
+    for (const group of groups) found.groups.push({ file, namespace, longNamespace, group });
   }
 }
 

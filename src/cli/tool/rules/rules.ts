@@ -23,8 +23,9 @@ export const RULES_HELP: string = `Usage: muninn tool rules check PATH... [flags
   sync       create, update and delete a tenant's groups until they match the folder
   backfill   evaluate a group's recording rules over a past range and store the results
 
-A file's namespace is its "namespace" key, or else its name without the extension.
-That of a PrometheusRule manifest is NAMESPACE-NAME, from its metadata.
+A file's namespace is its "namespace" key, or else its path in the folder without the extension.
+That of a PrometheusRule manifest is NAMESPACE-NAME, from its metadata. If two manifests would then
+have the same group, it is NAMESPACE/NAME, or SUBFOLDER/NAME for one without a namespace.
 
   --name-validation-scheme=utf8|legacy
   --experimental-functions=LIST   experimental PromQL functions that are allowed, or all
