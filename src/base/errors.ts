@@ -27,10 +27,10 @@ export class CorruptionError extends OpError<"corruption"> {
   }
 }
 
-/** Node adds this to a certificate error. The system's CAs are trusted already. */
+/** Node's advice in a certificate error, or the place for it. The system's CAs are trusted already. */
 const NODE_CA_ADVICE =
-  "if the root CA is installed locally, try running Node.js with --use-system-ca";
-const CA_ADVICE = "add its CA to the system's store, or name it in SSL_CERT_FILE";
+  /; if the root CA is installed locally, try running Node\.js with --use-system-ca|(?<=unable to get local issuer certificate)(?!;)/;
+const CA_ADVICE = "; add its CA to the system's store, or name it in SSL_CERT_FILE";
 
 export function errorMessage(error: unknown): string {
   return String(error instanceof Error ? error.message : error).replace(NODE_CA_ADVICE, CA_ADVICE);
