@@ -9,6 +9,7 @@ import { ACCESS_FLAGS, checkedUrl, DEFAULT_URL, memberClient } from "../member-a
 import { parseFlags } from "../words.ts";
 import { readExternalLabels } from "./external-labels.ts";
 import { Importer } from "./importer.ts";
+import { connectQueries } from "./query-client.ts";
 import { explained } from "./report.ts";
 import { openSource, type Source } from "./source.ts";
 import { Refusal, UploadClient } from "./upload-client.ts";
@@ -21,6 +22,7 @@ The server needs -compactor.block-upload-enabled=true.
 
   --tenant=ID          the tenant, if multi-tenancy is on
   --url=URL            HTTP address of a compactor, or of a proxy in front (or MUNINN_URL; default ${DEFAULT_URL})
+  --query-url=URL      the tenant's query API, for reading the data back (default: --url with /prometheus)
   --prometheus-config=PATH      add the external_labels of this prometheus.yml, as remote_write does
   --external-label=NAME=VALUE   add or replace an external label; an empty value removes it; may be repeated
   --dry-run            check the source and the server, and list what would be imported
@@ -37,6 +39,7 @@ const FLAGS = {
   ...ACCESS_FLAGS,
   tenant: { type: "string" },
   url: { type: "string" },
+  "query-url": { type: "string" },
   "prometheus-config": { type: "string" },
   "external-label": { type: "string", multiple: true },
   "dry-run": { type: "boolean", default: false },
@@ -65,6 +68,7 @@ export async function importTool(
   const { fileSystem: files, env } = machine;
   const tenant = tenantOf(values.tenant);
   const url = urlOf(values.url ?? (env["MUNINN_URL"]?.split(",")[0] || DEFAULT_URL));
+  const queryUrl = values["query-url"] === undefined ? undefined : urlOf(values["query-url"]);
   const http = await memberClient(values, machine);
   const flags = values["external-label"] ?? [];
   const labels = await readExternalLabels(values["prometheus-config"], flags, machine);
@@ -77,11 +81,13 @@ export async function importTool(
     await checkWorkDirectory(workDirectory, paths, machine);
     const random = new SystemRandom();
     const newPath = (): string => `${workDirectory}/muninn-import-${randomId(random)}`;
+    const client = new UploadClient({ url, tenant, http }, machine);
     const job = {
       sources,
       identity: [paths, tenant],
       labels,
-      client: new UploadClient({ url, tenant, http }, machine),
+      client,
+      connectQueries: () => connectQueries(queryUrl, { url: client.url, tenant, http }, machine),
       scratch: { files, newPath, collectGarbage },
       workDirectory,
       isDryRun: values["dry-run"],

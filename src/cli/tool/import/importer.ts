@@ -1,10 +1,10 @@
-/** Takes an import through its phases: check the server, verify the source, upload, compare. */
+/** Takes an import through its phases: check the server, verify the source, upload, conclude. */
 
 import { minOf } from "../../../base/arrays.ts";
 import { OpError } from "../../../base/errors.ts";
 import { secondText } from "../../../base/time-text.ts";
 import { withoutOwnLabels } from "../../../blocks/own-labels.ts";
-import { CommandError, type CommandMachine, EXIT, type ExitCode } from "../../command.ts";
+import { CommandError, type CommandMachine, type ExitCode } from "../../command.ts";
 import { harmless, tableLines } from "../table.ts";
 import {
   type Counts,
@@ -15,8 +15,9 @@ import {
 } from "./block-series.ts";
 import type { ExternalLabels } from "./external-labels.ts";
 import { Progress } from "./progress.ts";
-import { compareCounts, damageText, overlapText } from "./report.ts";
-import { addTally, emptyTally, ResumeFile } from "./resume-file.ts";
+import type { QueryClient } from "./query-client.ts";
+import { damageText, overlapText } from "./report.ts";
+import { ResumeFile } from "./resume-file.ts";
 import { Sender } from "./sender.ts";
 import type { Source, SourceBlock, SourceHead } from "./source.ts";
 import { type Scratch, Spill } from "./spill.ts";
@@ -28,6 +29,7 @@ import {
   type TenantLimits,
 } from "./tenant-limits.ts";
 import { Refusal, type UploadClient } from "./upload-client.ts";
+import { Verdict } from "./verdict.ts";
 import { logBytesOf, WalPartitions } from "./wal-partitions.ts";
 import { replayPartition } from "./wal-series.ts";
 
@@ -45,6 +47,8 @@ export interface ImportJob {
   readonly identity: unknown;
   readonly labels: ExternalLabels;
   readonly client: UploadClient;
+  /** Called once the client has found its URL. */
+  readonly connectQueries: () => Promise<QueryClient | undefined>;
   readonly scratch: Scratch;
   readonly workDirectory: string;
   readonly isDryRun: boolean;
@@ -64,16 +68,16 @@ export class Importer {
   readonly #machine: CommandMachine;
   readonly #nowMs: number;
   readonly #labels: Map<string, string>;
-  readonly #tally = emptyTally();
+  readonly #verdict: Verdict;
   readonly #verified = new Map<SourceBlock, Counts>();
   readonly #heads: ReadHead[] = [];
-  /** Why the import is incomplete. Printed when found, and again at the end. */
-  readonly #omissions: string[] = [];
+  #queries: QueryClient | undefined;
   #limits: TenantLimits | undefined;
 
   constructor(job: ImportJob, machine: CommandMachine) {
     this.#job = job;
     this.#machine = machine;
+    this.#verdict = new Verdict(machine);
     this.#labels = new Map(job.labels);
     // The sizes of the source's files are fixed by now, so no sample in them should be later.
     this.#nowMs = machine.clock.nowMs() + 1;
@@ -101,28 +105,23 @@ export class Importer {
       throw error;
     }
     await resume.discard();
-    const isValidated = this.#limits?.compactor_block_upload_validation_enabled ?? true;
-    const { misdated } = this.#tally;
-    if (misdated > 0) {
-      this.#omissions.push(
-        `Left out ${misdated} samples that are before 1970 or after ${secondText(this.#nowMs)}. Import again when their time has come.`,
-      );
-    }
-    const isWhole = this.#omissions.length === 0;
-    const isEqual = compareCounts(this.#tally, { isValidated, isWhole }, this.#machine);
     for (const { log } of this.#heads.filter(({ log }) => log.maxTimeMs > -Infinity)) {
       err(
         `The WAL ended at ${secondText(log.maxTimeMs)}. If remote_write begins after that, import again to close the gap.`,
       );
     }
-    return this.#end(isEqual);
+    return await this.#verdict.conclude({
+      queries: this.#queries,
+      limits: this.#limits,
+      nowMs: this.#nowMs,
+    });
   }
 
   async #dryRun(): Promise<ExitCode> {
     const { out } = this.#machine;
     await this.#connect().catch((error: unknown) => {
       if (!(error instanceof CommandError)) throw error;
-      this.#omissions.push(`The import would fail: ${error.message}`);
+      this.#verdict.lose(`The import would fail: ${error.message}`);
     });
     await this.#verify(this.#wantedBlocks());
     const rows: [string, number, number, Counts][] = [...this.#verified]
@@ -149,22 +148,13 @@ export class Importer {
     for (const line of tableLines(COLUMNS, cells)) out(line);
     const samples = rows.reduce((sum, row) => sum + row[3].samples, 0);
     out(`Would import ${samples} samples. Nothing was uploaded.`);
-    return this.#end(true);
-  }
-
-  #end(isEqual: boolean): ExitCode {
-    for (const omission of this.#omissions) this.#machine.err(omission);
-    return isEqual && this.#omissions.length === 0 ? EXIT.ok : EXIT.refused;
-  }
-
-  #omit(text: string): void {
-    this.#omissions.push(text);
-    this.#machine.err(`warning: ${text.split("\n")[0]}`);
+    return this.#verdict.concludeDry();
   }
 
   async #connect(): Promise<void> {
     const { err } = this.#machine;
     await this.#job.client.connect();
+    this.#queries = await this.#job.connectQueries();
     const answer = await this.#job.client.limits();
     this.#limits = "json" in answer ? TENANT_LIMITS.safeParse(answer.json).data : undefined;
     if (this.#limits === undefined) {
@@ -207,13 +197,12 @@ export class Importer {
     const wanted = all.filter(({ directory, meta }) => {
       const isRaw = (meta.thanos?.resolutionMs ?? 0) === 0;
       if (!isRaw) {
-        this.#omit(
+        this.#verdict.lose(
           `${directory} is left out: downsampled blocks cannot be uploaded, but muninn tool export converts them.`,
         );
       }
       if (!isRaw || meta.maxTimeMs >= endMs) return isRaw;
-      this.#tally.source += meta.stats.numSamples;
-      this.#tally.expired += meta.stats.numSamples;
+      this.#verdict.add({ source: meta.stats.numSamples, expired: meta.stats.numSamples });
       return false;
     });
     return wanted.sort((a, b) => b.meta.maxTimeMs - a.meta.maxTimeMs);
@@ -227,7 +216,8 @@ export class Importer {
       // The server may have been set up anew since.
       if (finished !== undefined && (await this.#job.client.has(finished.lastUlid))) {
         const { uploaded, present } = finished.tally;
-        addTally(this.#tally, { ...finished.tally, uploaded: 0, present: uploaded + present });
+        const tally = { ...finished.tally, uploaded: 0, present: uploaded + present };
+        this.#verdict.add(tally, finished.probes);
       } else left.push(block);
     }
     const count = blocks.length - left.length;
@@ -257,14 +247,14 @@ export class Importer {
       const lines = corrupt.map((text) => `corrupt block ${harmless(text)}\n`).join("");
       throw new Refusal(`${lines}Nothing was uploaded. To import the rest, pass --skip-corrupt.`);
     }
-    for (const text of corrupt) this.#omit(`Left out the corrupt block ${harmless(text)}`);
+    for (const text of corrupt) this.#verdict.lose(`Left out the corrupt block ${harmless(text)}`);
     for (const head of heads) {
       const spill = new Spill(scratch);
       const log = new WalPartitions(head, spill);
       this.#heads.push({ head, spill, log });
       await log.read(this.#next(progress, logBytesOf(head)));
-      if (log.doubtful > 0) this.#omit(overlapText(head, log.doubtful));
-      if (log.damage !== undefined) this.#omit(damageText(head, log.damage, this.#nowMs));
+      if (log.doubtful > 0) this.#verdict.lose(overlapText(head, log.doubtful));
+      if (log.damage !== undefined) this.#verdict.lose(damageText(head, log.damage, this.#nowMs));
       else if (log.orphans > 0) {
         this.#machine.err(
           `warning: ${log.orphans} samples of the WAL belong to no series; Prometheus drops them too when it starts`,
@@ -287,7 +277,7 @@ export class Importer {
       ...this.#job.sources.flatMap(({ blocks }) => blocks.map(({ meta }) => meta.minTimeMs)),
       ...this.#heads.map(({ log }) => log.minTimeMs),
     ]);
-    if (oldestMs === Infinity && this.#omissions.length === 0) {
+    if (oldestMs === Infinity && !this.#verdict.hasLosses) {
       throw new CommandError(
         "the source has no Prometheus blocks and no samples in a Prometheus WAL; name Prometheus' --storage.tsdb.path",
       );
@@ -304,18 +294,19 @@ export class Importer {
     const progress = new Progress("Uploading", sizeBytes, this.#machine);
     for (const { head, spill } of this.#heads) {
       const onProgress = this.#next(progress, logBytesOf(head));
-      const { tally } = await sender.send(this.#labels, async (splitter) => {
+      let source = 0;
+      const { tally, probes } = await sender.send(this.#labels, async (splitter) => {
         const { keys } = spill;
         for (const [index, key] of keys.entries()) {
           for (const { labels, samples } of replayPartition(await spill.read(key))) {
-            this.#tally.source += samples.times.length;
+            source += samples.times.length;
             splitter.addSamples(labels, samples);
             if (splitter.needsFlush) await splitter.flush();
           }
           onProgress((index + 1) / keys.length);
         }
       });
-      addTally(this.#tally, tally);
+      this.#verdict.add({ ...tally, source }, probes);
       await spill.clear();
     }
     for (const [block, { samples }] of this.#verified) {
@@ -325,10 +316,10 @@ export class Importer {
       const labels = new Map([...own.filter(([, value]) => value !== ""), ...this.#labels]);
       const sent = await sender.send(labels, (splitter) => splitBlock(block, splitter, onProgress));
       const tally = { ...sent.tally, source: samples };
-      addTally(this.#tally, tally);
+      this.#verdict.add(tally, sent.probes);
       // A changed retention or a later run may let the others in.
       if (sent.lastUlid !== undefined && tally.expired + tally.misdated === 0) {
-        await resume.add(block, { lastUlid: sent.lastUlid, tally });
+        await resume.add(block, { lastUlid: sent.lastUlid, tally, probes: sent.probes.slice(-1) });
       }
     }
   }

@@ -10,6 +10,7 @@ import { chunkSampleCount } from "../../../tsdb/block/chunk-writer.ts";
 import { ChunkMerger } from "../../../tsdb/block/merge-chunks.ts";
 import type { ExternalLabels } from "./external-labels.ts";
 import { PartSeries } from "./part-series.ts";
+import { type Probe, ProbePicker } from "./probes.ts";
 import type { Scratch } from "./spill.ts";
 
 /** Each file is one request, which a proxy may buffer or time out. */
@@ -20,6 +21,7 @@ export interface PartBlock {
   readonly files: ReadonlyMap<string, Uint8Array>;
   /** Samples that met another of the same series and time, as when external labels make two series equal. */
   readonly duplicates: number;
+  readonly probes: readonly Probe[];
 }
 
 export function samplesIn(set: EncodedSeriesSet): number {
@@ -33,6 +35,7 @@ export function samplesIn(set: EncodedSeriesSet): number {
 export class PartBlocks {
   readonly #scratch: Scratch;
   readonly #merger = new ChunkMerger();
+  readonly #picker = new ProbePicker();
 
   constructor(scratch: Scratch) {
     this.#scratch = scratch;
@@ -57,6 +60,7 @@ export class PartBlocks {
         if (merged !== set) duplicates += samplesIn(set) - samplesIn(merged);
         minTimeMs = Math.min(minTimeMs, minOf(set.chunkMinTimesMs));
         maxTimeMs = Math.max(maxTimeMs, maxOf(set.chunkMaxTimesMs) + 1);
+        this.#picker.add(merged);
         await writer.add(merged);
         this.#scratch.collectGarbage();
       }
@@ -76,6 +80,7 @@ export class PartBlocks {
         meta: { ...meta, ulid, compaction: { level: 1, sources: [ulid] } },
         files,
         duplicates,
+        probes: this.#picker.take(),
       };
     } finally {
       await writer.abandon();

@@ -34,9 +34,18 @@ export function addTally(sum: Tally, added: Tally): void {
   for (const key of TALLY.keyof().options) sum[key] += added[key];
 }
 
+const PROBE = z.object({
+  labels: z.array(z.object({ name: z.string(), value: z.string() })).readonly(),
+  times: z.array(z.number()).readonly(),
+  values: z.array(z.string()).readonly(),
+});
+
 const STATE = z.object({
   version: z.literal(1),
-  blocks: z.record(z.string(), z.object({ lastUlid: z.ulid(), tally: TALLY })),
+  blocks: z.record(
+    z.string(),
+    z.object({ lastUlid: z.ulid(), tally: TALLY, probes: z.array(PROBE) }),
+  ),
 });
 
 type Finished = z.infer<typeof STATE>["blocks"][string];

@@ -1,7 +1,9 @@
 /** Sends the series of one block or WAL. It builds the next block while the server takes the last. */
+import { pushAll } from "../../../base/arrays.ts";
 import { DaySplitter, type SplitterOptions } from "./day-splitter.ts";
 import type { ExternalLabels } from "./external-labels.ts";
 import { type PartBlock, PartBlocks } from "./part-block.ts";
+import type { Probe } from "./probes.ts";
 import { emptyTally, type Tally } from "./resume-file.ts";
 import type { Scratch } from "./spill.ts";
 import type { UploadClient } from "./upload-client.ts";
@@ -10,6 +12,8 @@ export interface Sent {
   readonly tally: Tally;
   /** Of the last block that the server stored. */
   readonly lastUlid: string | undefined;
+  /** Of the blocks that the server stored. */
+  readonly probes: readonly Probe[];
 }
 
 export class Sender {
@@ -29,16 +33,19 @@ export class Sender {
     labels: ExternalLabels,
     addSeries: (splitter: DaySplitter) => Promise<void>,
   ): Promise<Sent> {
-    const sent: { tally: Tally; lastUlid: string | undefined } = {
+    const sent: { tally: Tally; lastUlid: string | undefined; probes: Probe[] } = {
       tally: emptyTally(),
       lastUlid: undefined,
+      probes: [],
     };
     let upload: Promise<void> = Promise.resolve();
     const splitter = new DaySplitter(this.#options, this.#scratch, async (part) => {
       const block = await this.#blocks.build(part, labels);
       await upload;
       upload = this.#upload(block, sent.tally).then((isStored) => {
-        if (isStored) sent.lastUlid = block.meta.ulid;
+        if (!isStored) return;
+        sent.lastUlid = block.meta.ulid;
+        pushAll(sent.probes, block.probes);
       });
       // The next await of it reports a failure.
       upload.catch(() => undefined);

@@ -1,6 +1,7 @@
 /** What the tenant's limits mean for an import. */
 
 import * as z from "zod";
+import { minOf } from "../../../base/arrays.ts";
 import { formatDuration, parseDurationMs } from "../../../base/duration.ts";
 import { secondText } from "../../../base/time-text.ts";
 import { longestRetentionMs } from "../../../model/retention.ts";
@@ -17,6 +18,7 @@ export const TENANT_LIMITS = z.object({
   compactor_downsampling_enabled: z.boolean(),
   compactor_series_retention: z.array(z.object({ selector: z.string(), period: duration })),
   compactor_block_upload_validation_enabled: z.boolean(),
+  max_query_lookback: duration.default(0),
   accept_ha_samples: z.boolean(),
   ha_tracker_disabled: z.boolean().default(false),
   ha_cluster_label: z.string(),
@@ -42,6 +44,19 @@ export function expiryMs(limits: TenantLimits, nowMs: number): number {
     })),
   });
   return nowMs - periodMs;
+}
+
+/** Retention may have removed, or a limit may hide, a sample before this time. */
+export function queryableSinceMs(limits: TenantLimits, nowMs: number): number {
+  const { compactor_retention_raw: rawMs, compactor_retention_5m: copiesMs } = limits;
+  const hasCopies = limits.compactor_downsampling_enabled;
+  const periodsMs = [
+    hasCopies ? Math.max(rawMs || Infinity, copiesMs || Infinity) : rawMs,
+    limits.compactor_blocks_retention_period,
+    limits.max_query_lookback,
+    ...limits.compactor_series_retention.map(({ period }) => period),
+  ];
+  return nowMs - minOf(periodsMs.map((periodMs) => periodMs || Infinity));
 }
 
 /** For a source whose oldest sample is at `oldestMs`. */

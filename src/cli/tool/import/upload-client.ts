@@ -230,7 +230,7 @@ function checkOf(ulid: string): Call {
   return { method: "GET", path: `upload/block/${ulid}/check?stats=true` };
 }
 
-function reasonOf({ status, body }: HttpAnswer): string {
+export function reasonOf({ status, body }: HttpAnswer): string {
   // Of a proxy's HTML page, only the title is of use.
   const text = /<title>([^<]*)<\/title>/i.exec(body)?.[1] ?? body.slice(0, 1000);
   return `${status === 0 ? "" : `status ${status}: `}${harmless(text.trim().replaceAll(/\s+/g, " "))}`;

@@ -9,6 +9,7 @@ import { registerUploadRoutes } from "../../../../src/compactor/upload/routes.ts
 import { defaultConfig } from "../../../../src/config/defaults.ts";
 import { userLimits } from "../../../../src/config/print.ts";
 import { HTTP_DEFAULTS } from "../../../../src/http/options.ts";
+import { requestParameters } from "../../../../src/http/parameters.ts";
 import { HttpServer } from "../../../../src/http/server.ts";
 import type { Limits } from "../../../../src/model/limits.ts";
 import type { HttpAnswer, HttpRequest } from "../../../../src/sys/http-client.ts";
@@ -68,7 +69,23 @@ export class Rig {
       app.get("/api/v1/user_limits", { config: { access: "read" } }, () =>
         userLimits(this.limits, this.lacksHaTracker),
       );
+      app.post("/prometheus/api/v1/query", { config: { access: "read" } }, (request) =>
+        this.#query(requestParameters(request)),
+      );
     });
+  }
+
+  /** Stands in for a querier: a selector of equal labels, with a range. */
+  async #query(parameters: { get(name: string): string | null | undefined }): Promise<object> {
+    const [, selector, rangeMs] = /^\{(.*)\}\[(\d+)ms\]$/.exec(parameters.get("query") ?? "") ?? [];
+    if (selector === undefined) return { status: "success" };
+    const key = selector.replaceAll('"', "");
+    const endMs = Date.parse(parameters.get("time") ?? "");
+    const values = ((await this.stored()).series[key] ?? [])
+      .filter(([timeMs]) => endMs - Number(rangeMs) < timeMs && timeMs <= endMs)
+      .map(([timeMs, value]) => [timeMs / 1000, value]);
+    const metric = Object.fromEntries(key.split(",").map((pair) => pair.split("=")));
+    return { status: "success", data: { result: [{ metric, values }] } };
   }
 
   /** Writes a block into `data`, and returns its directory. */
@@ -154,13 +171,13 @@ export class Rig {
     return { metas, series };
   }
 
-  async #pass({ method, url, headers = {}, bytes }: HttpRequest): Promise<HttpAnswer> {
+  async #pass({ method, url, headers = {}, bytes, form }: HttpRequest): Promise<HttpAnswer> {
     this.events.push(`${method} ${url}`);
     const { statusCode, body } = await this.#server.app.inject({
       method,
       url: url.replace("http://localhost:8080", ""),
-      headers,
-      payload: Buffer.from(bytes ?? []),
+      headers: { ...headers, ...(form && { "content-type": "application/x-www-form-urlencoded" }) },
+      payload: form ? new URLSearchParams(form).toString() : Buffer.from(bytes ?? []),
     });
     return { status: statusCode, body };
   }

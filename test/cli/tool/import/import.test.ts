@@ -40,7 +40,7 @@ test("a long block becomes blocks of one day and a bounded size, without its del
 
   const { code, text } = await rig.run("data/");
   assert.equal(code, 0, text);
-  assert.match(text, /Server: 9 series, 128 samples.\nQueries see .*\nThe counts match\.$/);
+  assert.match(text, /Server: 9 series, 128 samples.\nQueries return .*\nThe counts match\.$/);
   const { metas, series } = await rig.stored();
   assert.deepEqual(series, {
     "__name__=up,id=b": asText(samples.toSpliced(5, 16)),
@@ -130,7 +130,7 @@ test("lost responses, a busy server and a lagging clock are waited out, with pro
     { status: 400, body: "block time(s) greater than the present" },
   ];
   rig.proxy = async ({ method, url }, pass) => {
-    const trouble = method === "POST" && troubles.pop();
+    const trouble = method === "POST" && url.includes("/upload/") && troubles.pop();
     if (trouble) return trouble;
     const answer = await pass();
     if (method === "GET" || answered.has(url)) return answer;
@@ -175,11 +175,11 @@ test("what retention would delete is named before the first upload", async () =>
   const warning = /retention deletes the samples from 2024-09-04T12:00:00Z to 2024-09-19T12:00:00Z/;
   const dry = await rig.run("data", "--dry-run");
   assert.match(dry.text, warning);
-  assert.ok(rig.events.every((line) => !line.startsWith("POST")));
+  assert.ok(rig.events.every((line) => !/^POST .*upload/.test(line)));
 
   const { code, text } = await rig.run("data");
   assert.equal(code, 0, text);
-  const firstPost = rig.events.findIndex((line) => line.startsWith("POST"));
+  const firstPost = rig.events.findIndex((line) => /^POST .*upload/.test(line));
   assert.match(rig.events.slice(0, firstPost).join("\n"), warning);
   assert.match(text, /Left out 7 samples that are older.*Server: 2 series, 4 samples/s);
   assert.match(text, /\nThe counts match, except for 7 samples older than the retention\.$/);
@@ -294,7 +294,9 @@ test("without the HA tracker the replica label stays, as it does in pushes", asy
   assert.deepEqual(new Set(names.map((name) => name.includes("__replica__=a"))), new Set([true]));
 });
 
-test("an import whose counts were not compared also says when queries see it", async () => {
+test("an import whose counts were not compared is still read back", async () => {
   const rig = await rigWithBlocks({ compactorBlockUploadValidationEnabled: false });
-  assert.match((await rig.run("data")).text, /in a cluster within 20m/);
+  const { text } = await rig.run("data");
+  assert.match(text, /Queries return the 9 samples.*counts were not compared/s);
+  assert.doesNotMatch(text, /The counts match/);
 });

@@ -1,0 +1,126 @@
+/** Reads the stored samples of one series through the query API, as the tenant's users would. */
+import * as z from "zod";
+import { errorMessage } from "../../../base/errors.ts";
+import { tryParseJson } from "../../../base/parse-json.ts";
+import type { TimeRange } from "../../../base/time-range.ts";
+import type { Labels } from "../../../model/labels.ts";
+import { selectorText } from "../../../promql/syntax/printer.ts";
+import type { HttpAnswer, HttpClient } from "../../../sys/http-client.ts";
+import { CommandError, type CommandMachine } from "../../command.ts";
+import { reasonOf } from "./upload-client.ts";
+
+const TIMEOUT_MS = 150_000;
+const RETRIES_MS = [1_000, 2_000, 4_000, 8_000];
+
+const SUCCESS = z.object({ status: z.literal("success") });
+const FAILURE = z.object({ error: z.string() });
+const MATRIX = z.object({
+  data: z.object({
+    result: z.array(
+      z.object({
+        metric: z.record(z.string(), z.string()),
+        values: z.array(z.tuple([z.number(), z.string()])).default([]),
+        histograms: z.array(z.tuple([z.number(), z.object({ sum: z.string() })])).default([]),
+      }),
+    ),
+  }),
+});
+
+/** Values by time. A histogram stands as its sum. */
+export type Stored = ReadonlyMap<number, number>;
+
+export interface QueryProblem {
+  readonly problem: string;
+  /** The server may respond otherwise later. */
+  readonly isPassing: boolean;
+}
+
+export class QueryClient {
+  /** What Grafana's data source has. */
+  readonly url: string;
+  readonly #tenant: string | undefined;
+  readonly #http: HttpClient;
+  readonly #clock: CommandMachine["clock"];
+
+  constructor(
+    target: { url: string; tenant: string | undefined; http: HttpClient },
+    { clock }: Pick<CommandMachine, "clock">,
+  ) {
+    this.url = target.url.replace(/\/+$/, "");
+    this.#tenant = target.tenant;
+    this.#http = target.http;
+    this.#clock = clock;
+  }
+
+  /** Why the tenant cannot be queried at this URL, if so. */
+  async check(): Promise<QueryProblem | undefined> {
+    const answer = await this.#query({ query: "1" });
+    return SUCCESS.safeParse(tryParseJson(answer.body)).success ? undefined : problemOf(answer);
+  }
+
+  async read(labels: Labels, { minTimeMs, maxTimeMs }: TimeRange): Promise<Stored | QueryProblem> {
+    const matchers = labels.map((label) => ({ ...label, type: "=" as const }));
+    const answer = await this.#query({
+      query: `${selectorText({ metric: "", matchers })}[${maxTimeMs - minTimeMs + 1}ms]`,
+      time: new Date(maxTimeMs).toISOString(),
+      dedup: "false",
+      max_source_resolution: "0s",
+      partial_response: "false",
+    });
+    const result = MATRIX.safeParse(tryParseJson(answer.body)).data?.data.result;
+    if (result === undefined) return problemOf(answer);
+    // The selector also matches series with further labels.
+    const series = result.find(({ metric }) => Object.keys(metric).length === labels.length);
+    const sums = (series?.histograms ?? []).map(([time, { sum }]) => [time, sum] as const);
+    return new Map(
+      [...(series?.values ?? []), ...sums].map(([time, text]) => [
+        Math.round(time * 1000),
+        Number(text.replace("Inf", "Infinity")),
+      ]),
+    );
+  }
+
+  /** Status 0: there was no response, and the body says why. */
+  async #query(form: Record<string, string>): Promise<HttpAnswer> {
+    const headers = {
+      "cache-control": "no-store",
+      ...(this.#tenant !== undefined && { "x-scope-orgid": this.#tenant }),
+    };
+    const url = `${this.url}/api/v1/query`;
+    for (const retriesMs = [...RETRIES_MS]; ;) {
+      const answer = await this.#http
+        .request({ method: "POST", url, form, headers, accept: "*/*", timeoutMs: TIMEOUT_MS })
+        .catch((error: unknown) => ({ status: 0, body: errorMessage(error) }));
+      const delayMs = isPassing(answer) ? retriesMs.shift() : undefined;
+      if (delayMs === undefined) return answer;
+      await new Promise<void>((resolve) => this.#clock.after(delayMs, () => resolve()));
+    }
+  }
+}
+
+/**
+ * The query API at `--query-url`, or else beside the upload API at `target.url`. A compactor's own address has none, and then
+ * the import goes on without.
+ */
+export async function connectQueries(
+  flag: string | undefined,
+  target: { url: string; tenant: string | undefined; http: HttpClient },
+  machine: Pick<CommandMachine, "clock" | "err">,
+): Promise<QueryClient | undefined> {
+  const queries = new QueryClient({ ...target, url: flag ?? `${target.url}/prometheus` }, machine);
+  const found = await queries.check();
+  if (found === undefined) return queries;
+  const text = `cannot query ${queries.url} (${found.problem}). Pass the URL of Grafana's data source as --query-url, and a token with the scope read`;
+  if (flag !== undefined || found.isPassing) throw new CommandError(text);
+  machine.err(`warning: the data will not be read back: ${text}`);
+  return undefined;
+}
+
+function isPassing({ status }: HttpAnswer): boolean {
+  return status === 0 || status === 408 || status === 429 || status >= 500;
+}
+
+function problemOf(answer: HttpAnswer): QueryProblem {
+  const body = FAILURE.safeParse(tryParseJson(answer.body)).data?.error ?? answer.body;
+  return { problem: reasonOf({ ...answer, body }), isPassing: isPassing(answer) };
+}
