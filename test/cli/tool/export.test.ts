@@ -12,6 +12,7 @@ import { historySeries, settle, uploadDays } from "../../querier/history-fixture
 import { MemoryFileSystem } from "../../testkit/memory-file-system.ts";
 import { readSeriesSet } from "../../testkit/read-series-set.ts";
 import { SEED } from "../../testkit/seed.ts";
+import { type Xor2Fixture, xor2Fixtures } from "../../testkit/xor2.ts";
 
 type Samples = Record<string, [number, string][]>;
 
@@ -37,7 +38,7 @@ async function exported(tenant: TestTenant, ...words: string[]) {
     assert.equal(Math.floor(minTimeMs / DAY_MS), Math.floor((maxTimeMs - 1) / DAY_MS));
     for await (const set of local.block.batches()) {
       assert.ok(
-        set.chunkEncodings.every((encoding) => encoding <= 4),
+        set.chunkEncodings.every((encoding) => encoding <= 3),
         "Prometheus' encodings",
       );
       for (const [labels, own] of Object.entries(readSeriesSet(set))) {
@@ -130,6 +131,23 @@ test("where only hourly data is left, its means are written, with a warning", as
     Object.values(samples)[0]?.map(([, value]) => value),
     means,
   );
+});
+
+test("chunks that only the newest Prometheus reads become plain ones", async () => {
+  const tenant = new TestTenant();
+  const isUsable = ({ columns }: Xor2Fixture) =>
+    columns.timestampsMs.length > 1 &&
+    columns.timestampsMs[0]! >= 0 &&
+    columns.timestampsMs[0]! / 86_400_000n === columns.timestampsMs.at(-1)! / 86_400_000n;
+  const chunk = xor2Fixtures().find(isUsable)!;
+  const times = Array.from(chunk.columns.timestampsMs, Number);
+  const range = { fromMs: times[0]! - START_MS, toMs: times.at(-1)! + 1 - START_MS };
+  await tenant.upload([{ labels: { __name__: "m" }, chunks: [chunk] }], range);
+  const { code, text, samples } = await exported(tenant);
+  assert.equal(code, 0, text);
+  const written = times.map((timeMs, i) => [timeMs, String(chunk.columns.values[i])]);
+  assert.deepEqual(Object.values(samples), [written]);
+  assert.match(text, /Samples that only the ingesters have are not included/);
 });
 
 test("a corrupt block, no match and wrong words are failures that say why", async () => {

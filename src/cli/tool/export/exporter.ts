@@ -9,6 +9,7 @@ import type { ChosenBlock } from "../../../blocks/choose-blocks.ts";
 import { hasDeletionMark } from "../../../blocks/deleted-tenants.ts";
 import { DeletedIntervals } from "../../../blocks/deletions/deleted-intervals.ts";
 import { readDeletions } from "../../../blocks/deletions/deletions-store.ts";
+import { isUlid } from "../../../blocks/layout.ts";
 import { openRemoteBlock } from "../../../blocks/remote-block.ts";
 import type { Matcher } from "../../../model/matchers.ts";
 import type { Bucket } from "../../../objstore/bucket.ts";
@@ -93,20 +94,31 @@ export async function exportTenant(job: ExportJob, machine: CommandMachine): Pro
     omissions.push(`${series.opaqueChunks} chunks that cannot be cut: ${series.firstOpaque}`);
   }
   if (splitter.misdated > 0) omissions.push(`${splitter.misdated} samples from before 1970`);
+  err(
+    "Samples that only the ingesters have are not included. POST /ingester/flush?wait=true on each uploads them.",
+  );
+  const others = (await scratch.files.list(directory)).filter(
+    (name) => isUlid(name) && !output.ulids.has(name),
+  );
+  if (others.length > 0) {
+    err(
+      `warning: ${directory} has ${others.length} more blocks from before, which may hold series that were deleted since`,
+    );
+  }
   for (const omission of omissions) err(harmless(`Left out ${omission}`));
-  if (output.blocks === 0) {
+  if (output.ulids.size === 0) {
     err(`${bucket.name} has no samples of the tenant ${tenant} that match: nothing was written`);
     return job.onlyExpired && omissions.length === 0 ? EXIT.ok : EXIT.refused;
   }
   machine.out(
-    `${directory}: ${output.samples} samples in ${output.blocks} blocks, from ${spanText(output)}`,
+    `${directory}: ${output.samples} samples in ${output.ulids.size} blocks, from ${spanText(output)}`,
   );
   return omissions.length === 0 ? EXIT.ok : EXIT.refused;
 }
 
 /** The directory of day blocks. A block's ID follows from its content, so a repeated export adds nothing. */
 class Output {
-  blocks = 0;
+  readonly ulids = new Set<string>();
   samples = 0;
   minTimeMs = Infinity;
   maxTimeMs = -Infinity;
@@ -124,7 +136,7 @@ class Output {
     const path = `${this.#job.directory}/${ulid}`;
     if (!(await unlessMissing(this.#job.scratch.files.stat(path))))
       await this.#publish(block, path);
-    this.blocks++;
+    this.ulids.add(ulid);
     this.samples += stats.numSamples;
     this.minTimeMs = Math.min(this.minTimeMs, minTimeMs);
     this.maxTimeMs = Math.max(this.maxTimeMs, maxTimeMs - 1);

@@ -20,6 +20,12 @@ import type { OnProgress } from "../import/block-series.ts";
 import type { DaySplitter } from "../import/day-splitter.ts";
 
 const DAY_MS = 86_400_000;
+/** Only the newest releases of Prometheus read its other encodings. */
+const PLAIN_ENCODINGS: ReadonlySet<number> = new Set([
+  CHUNK_ENCODING.xor,
+  CHUNK_ENCODING.histogram,
+  CHUNK_ENCODING.floatHistogram,
+]);
 
 export interface Selection {
   readonly matchers: readonly Matcher[];
@@ -82,13 +88,14 @@ export class SeriesExport {
         clipped[at] === 0 &&
         left[0]?.minTimeMs === chunk.minTimeMs &&
         left[0].maxTimeMs === chunk.maxTimeMs;
-      const { packed, aggregates } = CHUNK_ENCODING;
-      const isPrometheus = chunk.encoding !== packed && chunk.encoding !== aggregates;
-      if (isPrometheus && isWhole && isWithinDay(chunk)) copied.push(chunk);
-      else if (opaqueEncoding(set, at) !== undefined) {
+      const isOpaque = opaqueEncoding(set, at) !== undefined;
+      const isAggregate = chunk.encoding === CHUNK_ENCODING.aggregates;
+      const isCopied = PLAIN_ENCODINGS.has(chunk.encoding) || (isOpaque && !isAggregate);
+      if (isCopied && isWhole && isWithinDay(chunk)) copied.push(chunk);
+      else if (isOpaque) {
         this.opaqueChunks++;
         this.firstOpaque ??= describeOpaqueChunk(set, at);
-      } else if (chunk.encoding === aggregates) {
+      } else if (isAggregate) {
         const { resolutionMs } = chosen.block;
         // A window's mean would still show its deleted samples.
         const windows = cuts.map((cut) => wholeWindows(cut, resolutionMs));
