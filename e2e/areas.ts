@@ -64,7 +64,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
   },
   tools: {
     paths: ["src/cli/"],
-    tests: "backup block cluster-operations ruler-backfill",
+    tests: "backup block cluster-operations import-url ruler-backfill",
   },
   manual: {
     paths: [
@@ -78,6 +78,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
       "src/config/",
     ],
     tests: `backup
+      import-url
       manual-nodes
       manual-query
       manual-buckets

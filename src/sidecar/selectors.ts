@@ -36,7 +36,11 @@ export function withoutAbsent(sets: MatcherSets, isAbsent: (name: string) => boo
 }
 
 export function selectorOf(matchers: readonly Matcher[]): string {
-  const conditions = withNonEmptyMatcher(matchers).map(
+  return exactSelectorOf(withNonEmptyMatcher(matchers));
+}
+
+export function exactSelectorOf(matchers: readonly Matcher[]): string {
+  const conditions = matchers.map(
     ({ type, name, value }) =>
       `${isClassicName(name) ? name : quoteGo(name)}${type}${quoteGo(value)}`,
   );

@@ -27,6 +27,8 @@ export interface HttpRequest {
   /** PEM texts; `ca` replaces the authorities that Node knows. */
   readonly tls?: Readonly<Record<"ca" | "cert" | "key", string | undefined>>;
   readonly timeoutMs: number;
+  /** Takes a body of status 200 as it arrives, of any length. The answer's `body` is then empty. */
+  readonly consume?: (body: AsyncIterable<Uint8Array>, contentType: string) => Promise<void>;
 }
 
 export interface HttpExchange {
@@ -64,13 +66,14 @@ export class UndiciClient implements HttpClient, HttpByteClient {
     headers,
     tls,
     timeoutMs,
+    consume,
   }: HttpRequest): Promise<HttpAnswer> {
     const sent = form === undefined ? encodedForm : new URLSearchParams(form).toString();
     // Loaded when it is needed: the server starts without it.
     const { Agent, request } = await import("undici");
     const dispatcher = tls === undefined ? undefined : new Agent({ connect: tls });
     try {
-      const { statusCode, body } = await request(url, {
+      const response = await request(url, {
         method,
         headers: {
           ...headers,
@@ -81,7 +84,17 @@ export class UndiciClient implements HttpClient, HttpByteClient {
         body: sent ?? text ?? bytes ?? null,
         signal: AbortSignal.timeout(timeoutMs),
       });
-      return { status: statusCode, body: (await readBytes(body)).toString("utf8") };
+      const { statusCode: status, body } = response;
+      if (consume === undefined || status !== 200) {
+        return { status, body: (await readBytes(body)).toString("utf8") };
+      }
+      try {
+        await consume(body, String(response.headers["content-type"] ?? ""));
+      } finally {
+        // An unread body would keep its connection.
+        body.on("error", () => undefined).destroy();
+      }
+      return { status, body: "" };
     } catch (error) {
       throw new Error(firstErrorMessage(error), { cause: error });
     } finally {

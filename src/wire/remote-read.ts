@@ -107,16 +107,19 @@ const requestType = root.lookupType("ReadRequest");
 const answerType = root.lookupType("ChunkedReadResponse");
 const labelType = root.lookupType("Label");
 
-export function encodeReadRequest({ matchers, ...times }: ReadQuestion): Uint8Array {
-  const typed = matchers.map(({ type, name, value }) => ({
-    type: MATCH_TYPES.indexOf(type),
-    name,
-    value,
+export function encodeReadRequest(
+  questions: ReadQuestion | readonly ReadQuestion[],
+  acceptedResponseTypes: readonly number[] = [RESPONSE_TYPES.streamedXorChunks],
+): Uint8Array {
+  const queries = [questions].flat().map(({ matchers, ...times }) => ({
+    ...times,
+    matchers: matchers.map(({ type, name, value }) => ({
+      type: MATCH_TYPES.indexOf(type),
+      name,
+      value,
+    })),
   }));
-  const queries = [{ ...times, matchers: typed }];
-  return requestType
-    .encode({ queries, acceptedResponseTypes: [RESPONSE_TYPES.streamedXorChunks] })
-    .finish();
+  return requestType.encode({ queries, acceptedResponseTypes }).finish();
 }
 
 /** Throws OpError "bad-data". */
@@ -265,27 +268,48 @@ export function decodeReadAnswer(bytes: Uint8Array): ReadSeries[] {
 
 export function* decodeReadAnswerInSteps(bytes: Uint8Array): Work<ReadSeries[]> {
   const all: ReadSeries[] = [];
-  try {
-    const reader = protobuf.Reader.create(bytes);
-    while (reader.pos < reader.len) {
-      const length = reader.uint32();
-      const at = reader.pos + 4;
-      if (at + length > bytes.length) throw new RangeError("a frame ends early");
-      const checksum = new DataView(bytes.buffer, bytes.byteOffset + reader.pos).getUint32(0);
-      const frame = bytes.subarray(at, at + length);
-      if (crc32c(frame) !== checksum) throw new RangeError("a frame has a wrong checksum");
-      const answer = answerType.toObject(answerType.decode(frame), {
-        longs: Number,
-        arrays: true,
-        defaults: true,
-      }) as { readonly series: ReadSeries[] };
-      for (const series of answer.series) all.push(series);
-      reader.skip(4 + length);
-      yield;
-    }
-  } catch (cause) {
-    const reason = cause instanceof Error ? cause.message : String(cause);
-    throw new OpError("corruption", `malformed remote read response: ${reason}`, {}, { cause });
+  for (let at = 0; at < bytes.length;) {
+    const frame = decodeReadFrame(bytes, at);
+    if (frame === undefined) throw malformedResponse("a frame ends early");
+    for (const series of frame.series) all.push(series);
+    at = frame.end;
+    yield;
   }
   return all;
+}
+
+export interface ReadFrame {
+  readonly series: readonly ReadSeries[];
+  /** Which question of the request it answers. */
+  readonly queryIndex: number;
+  /** Where the next frame begins. */
+  readonly end: number;
+}
+
+/** Undefined: `bytes` end before the frame does. Throws OpError "corruption". */
+export function decodeReadFrame(bytes: Uint8Array, begin: number): ReadFrame | undefined {
+  // The shortest frame, and the longest length.
+  if (bytes.length - begin < 5) return undefined;
+  try {
+    const reader = protobuf.Reader.create(bytes);
+    reader.pos = begin;
+    const end = reader.uint32() + reader.pos + 4;
+    if (end > bytes.length) return undefined;
+    const checksum = new DataView(bytes.buffer, bytes.byteOffset + reader.pos).getUint32(0);
+    const frame = bytes.subarray(reader.pos + 4, end);
+    if (crc32c(frame) !== checksum) throw new RangeError("a frame has a wrong checksum");
+    const { series, queryIndex } = answerType.toObject(answerType.decode(frame), {
+      longs: Number,
+      arrays: true,
+      defaults: true,
+    }) as Omit<ReadFrame, "end">;
+    return { series, queryIndex, end };
+  } catch (cause) {
+    throw malformedResponse(cause);
+  }
+}
+
+export function malformedResponse(cause: unknown): OpError {
+  const reason = cause instanceof Error ? cause.message : String(cause);
+  return new OpError("corruption", `malformed remote read response: ${reason}`, {}, { cause });
 }

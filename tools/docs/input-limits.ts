@@ -8,6 +8,13 @@ import { shownDefault } from "../../src/base/options/option.ts";
 import { formatSize } from "../../src/base/options/size.ts";
 import { SETTINGS_FILE, YAML_DEPTH_MAX } from "../../src/base/yaml-tokens.ts";
 import { TOMBSTONE_RANGES_MAX } from "../../src/blocks/bucket-tombstones.ts";
+import {
+  COMPRESSED_BYTES_MAX,
+  FRAME_BYTES_MAX,
+  UNCOMPRESSED_BYTES_MAX,
+} from "../../src/cli/tool/import/url/remote-read.ts";
+import { SPOOL_BYTES_MAX } from "../../src/cli/tool/import/url/spool.ts";
+import { LINE_BYTES_MAX } from "../../src/cli/tool/import/url/victoria-export.ts";
 import { META_BYTES_MAX as UPLOAD_META_BYTES_MAX } from "../../src/compactor/upload/routes.ts";
 import { placedOptions } from "../../src/config/schema.ts";
 import { EXEMPLAR_LABELS_LENGTH_MAX } from "../../src/distributor/exemplars-metadata/validation.ts";
@@ -221,6 +228,11 @@ const RULES_AND_TOOLS: readonly Row[] = [
     "Deleted ranges in a block's `tombstones`",
     count(TOMBSTONE_RANGES_MAX),
     "The block needs `tool block rewrite`",
+  ),
+  fixed(
+    "A response to `tool import`",
+    `${size(SPOOL_BYTES_MAX)} as chunks, with frames of ${size(FRAME_BYTES_MAX)} or lines of ${size(LINE_BYTES_MAX)}; unless streamed, ${size(COMPRESSED_BYTES_MAX)}, and ${size(UNCOMPRESSED_BYTES_MAX)} decompressed`,
+    "The request is divided",
   ),
   fixed("A file that a command's flag names", size(NAMED_FILE_BYTES_MAX), "The command fails"),
 ];

@@ -37,22 +37,30 @@ export function checkedUrl(text: string): string {
 
 export type AccessValues = { readonly [Name in keyof typeof ACCESS_FLAGS]?: string | undefined };
 
+/** What the names of flags and variables begin with, for a tool that talks to two servers. */
+interface Prefixes {
+  readonly flag: string;
+  readonly variable: string;
+}
+
 /** The machine's client, with the credential and the certificates on every request. */
 export async function memberClient(
   values: AccessValues,
   machine: Pick<CommandMachine, "env" | "http" | "fileSystem" | "err">,
+  prefixes: Prefixes = { flag: "--", variable: "MUNINN_" },
 ): Promise<HttpClient> {
+  const { flag } = prefixes;
   const [fromFile, ca, cert, key] = await Promise.all(
     (["token-file", "ca-file", "cert-file", "key-file"] as const).map(async (name) => {
       const path = values[name];
-      return path === undefined ? undefined : await readFlagFile(`--${name}`, path, machine);
+      return path === undefined ? undefined : await readFlagFile(`${flag}${name}`, path, machine);
     }),
   );
   if ((cert === undefined) !== (key === undefined)) {
-    throw new CommandError("--cert-file and --key-file must be used together");
+    throw new CommandError(`${flag}cert-file and ${flag}key-file must be used together`);
   }
   const warn = (text: string): void => machine.err(`warning: ${text}`);
-  const authorization = authorizationOf(values, fromFile, machine.env, warn);
+  const authorization = authorizationOf(values, fromFile, machine.env, warn, prefixes);
   const tls = ca === undefined && cert === undefined ? undefined : { ca, cert, key };
   const pemFiles = [
     ["ca-file", ca],
@@ -78,8 +86,8 @@ export async function memberClient(
         });
       } catch (error) {
         const isTls = protocol === "https:";
-        if (isTls && notPem !== undefined) throw new Error(`--${notPem} is not a PEM file`);
-        throw withAdvice(error, isTls);
+        if (isTls && notPem !== undefined) throw new Error(`${flag}${notPem} is not a PEM file`);
+        throw withAdvice(error, isTls, flag);
       }
     },
   };
@@ -90,13 +98,14 @@ function authorizationOf(
   fromFile: string | undefined,
   env: CommandMachine["env"],
   warn: (text: string) => void,
+  { flag, variable }: Prefixes,
 ): string | undefined {
-  const source = fromFile === undefined ? "MUNINN_TOKEN" : "--token-file";
-  const secret = (fromFile ?? env["MUNINN_TOKEN"] ?? "").replace(/\r?\n$/, "");
-  const user = (values.user ?? env["MUNINN_USER"] ?? "").trim();
+  const source = fromFile === undefined ? `${variable}TOKEN` : `${flag}token-file`;
+  const secret = (fromFile ?? env[`${variable}TOKEN`] ?? "").replace(/\r?\n$/, "");
+  const user = (values.user ?? env[`${variable}USER`] ?? "").trim();
   if (secret.trim() === "") {
-    if (fromFile !== undefined) warn("--token-file is empty: no credential is sent");
-    else if (user !== "") warn("the user is not sent without --token-file or MUNINN_TOKEN");
+    if (fromFile !== undefined) warn(`${source} is empty: no credential is sent`);
+    else if (user !== "") warn(`the user is not sent without ${flag}token-file or ${source}`);
     return undefined;
   }
   if (user !== "") {
@@ -110,7 +119,7 @@ function authorizationOf(
   return `Bearer ${secret.trim()}`;
 }
 
-function withAdvice(error: unknown, isTls: boolean): unknown {
+function withAdvice(error: unknown, isTls: boolean, flag: string): unknown {
   const text = errorMessage(error);
   if (/wrong version number|packet length too long/.test(text)) {
     return new Error("the server does not speak TLS on that port: write http://", { cause: error });
@@ -119,7 +128,7 @@ function withAdvice(error: unknown, isTls: boolean): unknown {
     return new Error(`${text}; if the port has TLS, write https://`, { cause: error });
   }
   if (/self.signed certificate|unable to (?:verify|get local issuer)/.test(text)) {
-    return new Error(`${text}; give the CA's certificate with --ca-file`, { cause: error });
+    return new Error(`${text}; give the CA's certificate with ${flag}ca-file`, { cause: error });
   }
   return error;
 }

@@ -3,7 +3,7 @@ import { CommandError, type CommandMachine, EXIT, type ExitCode } from "../comma
 
 const TOOL_HELP = `Usage: muninn tool <name> [flags]
 
-  import    upload the history of a Prometheus to a tenant
+  import    upload the history of a Prometheus or another server to a tenant
   export    write the history of a tenant as Prometheus blocks
   ring      inspect and repair the rings of a cluster
   block     inspect, dump or rewrite a block on this machine

@@ -1,4 +1,4 @@
-/** `muninn tool import`: uploads the history of a Prometheus. */
+/** `muninn tool import`: uploads the history of a Prometheus or another server. */
 import { errorMessage } from "../../../base/errors.ts";
 import { randomId } from "../../../base/random.ts";
 import { frugalCollector } from "../../../sys/collect-garbage.ts";
@@ -13,8 +13,11 @@ import { connectQueries } from "./query-client.ts";
 import { explained } from "./report.ts";
 import { openSource, type Source } from "./source.ts";
 import { Refusal, UploadClient } from "./upload-client.ts";
+import { UrlImporter } from "./url/url-importer.ts";
+import { openUrlSource, sourceUrlOf, URL_FLAGS } from "./url/url-source.ts";
 
 export const IMPORT_HELP: string = `Usage: muninn tool import DIRECTORY... --tenant=ID [flags]
+       muninn tool import SOURCE_URL --tenant=ID [flags]
 
 Uploads a Prometheus data directory, a snapshot or single blocks, with the samples in the WAL and without deleted ones.
 It only reads the source, and Prometheus may keep running. Run it again to resume; repeating it does no harm.
@@ -32,11 +35,19 @@ The server needs -compactor.block-upload-enabled=true.
   --user=NAME          send it as this user's password (or MUNINN_USER)
   --ca-file=PATH, --cert-file=PATH, --key-file=PATH   for TLS
 
+SOURCE_URL is a server's remote read (http://prometheus:9090/api/v1/read) or VictoriaMetrics' /api/v1/export. For it:
+  --match=SELECTOR     only these series: --match='{job="api"}'
+  --start=TIME, --end=TIME   only samples from and before these times: RFC 3339, Unix seconds, or a duration before now (7d)
+  --source-tenant=ID   sent to it as X-Scope-OrgID
+  --source-token-file=PATH, --source-user=NAME   as above (or MUNINN_SOURCE_TOKEN and MUNINN_SOURCE_USER)
+  --source-ca-file=PATH, --source-cert-file=PATH, --source-key-file=PATH
+
 Exit status: 0 everything within retention was imported; 1 something was refused, corrupt or left out;
 2 wrong usage or no usable response.`;
 
 const FLAGS = {
   ...ACCESS_FLAGS,
+  ...URL_FLAGS,
   tenant: { type: "string" },
   url: { type: "string" },
   "query-url": { type: "string" },
@@ -63,10 +74,12 @@ export async function importTool(
     allowPositionals: true,
   });
   if (positionals.length === 0) {
-    throw new CommandError(`name the directory to import\n\n${IMPORT_HELP}`);
+    throw new CommandError(`name the directory or URL to import\n\n${IMPORT_HELP}`);
   }
   const { fileSystem: files, env } = machine;
-  const tenant = tenantOf(values.tenant);
+  const tenant = tenantOf("--tenant", values.tenant);
+  const sourceUrl = sourceUrlOf(positionals, values);
+  const directories = sourceUrl === undefined ? positionals : [];
   const url = urlOf(values.url ?? (env["MUNINN_URL"]?.split(",")[0] || DEFAULT_URL));
   const queryUrl = values["query-url"] === undefined ? undefined : urlOf(values["query-url"]);
   const http = await memberClient(values, machine);
@@ -76,8 +89,8 @@ export async function importTool(
   const workDirectory = values["work-dir"] ?? (env["TMPDIR"] || "/var/tmp");
   const sources: Source[] = [];
   try {
-    for (const path of positionals) sources.push(await openSource(files, path));
-    const paths = await Promise.all(positionals.map((path) => realPath(path)));
+    for (const path of directories) sources.push(await openSource(files, path));
+    const paths = await Promise.all(directories.map((path) => realPath(path)));
     await checkWorkDirectory(workDirectory, paths, machine);
     const random = new SystemRandom();
     const newPath = (): string => `${workDirectory}/muninn-import-${randomId(random)}`;
@@ -94,7 +107,12 @@ export async function importTool(
       skipsCorrupt: values["skip-corrupt"],
       partBytesMax,
     };
-    return await new Importer(job, machine).run();
+    if (sourceUrl === undefined) return await new Importer(job, machine).run();
+    const sourceTenant = tenantOf("--source-tenant", values["source-tenant"]);
+    const source = await openUrlSource(sourceUrl, sourceTenant, values, machine);
+    const identity = [sourceUrl, sourceTenant, source.matchers, tenant];
+    const removedLabels = new Set(flags.flatMap((flag) => /^([^=]+)=$/.exec(flag)?.[1] ?? []));
+    return await UrlImporter.run({ ...job, identity, source, removedLabels }, machine);
   } catch (error) {
     if (!(error instanceof Refusal)) throw explained(error, workDirectory);
     machine.err(error.message);
@@ -104,10 +122,10 @@ export async function importTool(
   }
 }
 
-function tenantOf(flag: string | undefined): string | undefined {
+function tenantOf(name: string, flag: string | undefined): string | undefined {
   const tenant = flag?.trim();
   if (tenant === undefined || /^[!-~]+$/.test(tenant)) return tenant;
-  throw new CommandError(`--tenant=${JSON.stringify(flag)} is not a tenant ID`);
+  throw new CommandError(`${name}=${JSON.stringify(flag)} is not a tenant ID`);
 }
 
 function urlOf(flag: string): string {

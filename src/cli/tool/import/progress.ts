@@ -12,13 +12,19 @@ export class Progress {
   #printedMs: number;
   #doneBytes = 0;
 
-  constructor(title: string, totalBytes: number, machine: Pick<CommandMachine, "clock" | "err">) {
+  /** With `sizeText`, the total may be an estimate, and in another unit. */
+  constructor(
+    title: string,
+    totalBytes: number,
+    machine: Pick<CommandMachine, "clock" | "err">,
+    sizeText = `${(totalBytes / 2 ** 20).toFixed(1)} MiB`,
+  ) {
     this.#title = title;
     this.#totalBytes = totalBytes;
     this.#machine = machine;
     this.#beganMs = machine.clock.monotonicMs();
     this.#printedMs = this.#beganMs;
-    machine.err(`${title} ${(totalBytes / 2 ** 20).toFixed(1)} MiB.`);
+    machine.err(`${title} ${sizeText}.`);
   }
 
   /** Begins the next piece of work. The result takes the share of it that is done. */
@@ -27,7 +33,7 @@ export class Progress {
     this.#doneBytes += sizeBytes;
     return (share) => {
       const nowMs = this.#machine.clock.monotonicMs();
-      const done = (beforeBytes + share * sizeBytes) / this.#totalBytes;
+      const done = Math.min(0.99, (beforeBytes + share * sizeBytes) / this.#totalBytes);
       if (nowMs - this.#printedMs < PERIOD_MS || !(done > 0)) return;
       this.#printedMs = nowMs;
       const leftMs = ((nowMs - this.#beganMs) * (1 - done)) / done;

@@ -1,4 +1,4 @@
-/** Remembers which blocks of the source an interrupted import has finished. Without it they are only read again. */
+/** Remembers which blocks or days of the source an interrupted import has finished. Without it they are only read again. */
 
 import { createHash } from "node:crypto";
 import * as z from "zod";
@@ -44,7 +44,13 @@ const STATE = z.object({
   version: z.literal(1),
   blocks: z.record(
     z.string(),
-    z.object({ lastUlid: z.ulid(), tally: TALLY, probes: z.array(PROBE) }),
+    z.object({
+      lastUlid: z.ulid(),
+      tally: TALLY,
+      probes: z.array(PROBE),
+      /** Samples that a server returned twice. */
+      repeated: z.number().optional(),
+    }),
   ),
 });
 
@@ -66,11 +72,12 @@ export class ResumeFile {
     this.#blocks = STATE.safeParse(tryParseJson(Buffer.from(bytes).toString())).data?.blocks ?? {};
   }
 
-  get(block: SourceBlock): Finished | undefined {
+  /** A text stands for a day of a server. */
+  get(block: SourceBlock | string): Finished | undefined {
     return this.#blocks[keyOf(block)];
   }
 
-  async add(block: SourceBlock, finished: Finished): Promise<void> {
+  async add(block: SourceBlock | string, finished: Finished): Promise<void> {
     this.#blocks[keyOf(block)] = finished;
     const state = JSON.stringify({ version: 1, blocks: this.#blocks });
     await this.#files.writeFileAtomic(this.#path, Buffer.from(state));
@@ -81,7 +88,9 @@ export class ResumeFile {
   }
 }
 
-function keyOf({ meta, tombstones }: SourceBlock): string {
+function keyOf(block: SourceBlock | string): string {
+  if (typeof block === "string") return block;
+  const { meta, tombstones } = block;
   return tombstones ? `${meta.ulid} ${digestOf(formatTombstones(tombstones))}` : meta.ulid;
 }
 

@@ -83,9 +83,19 @@ export function limitWarnings(limits: TenantLimits, oldestMs: number, nowMs: num
   return warnings;
 }
 
+export interface PairLabels {
+  readonly cluster: string;
+  readonly replica: string;
+}
+
+/** The names of the labels of an HA pair, if the server removes the replica's from pushes. */
+export function pairLabels(limits: TenantLimits): PairLabels | undefined {
+  if (!limits.accept_ha_samples || limits.ha_tracker_disabled) return undefined;
+  return { cluster: limits.ha_cluster_label, replica: limits.ha_replica_label };
+}
+
 /** The external label that the server removes from the pushes of an HA pair, if it is among these. */
 export function replicaLabel(limits: TenantLimits, labels: ExternalLabels): string | undefined {
-  const isPair = labels.has(limits.ha_cluster_label) && labels.has(limits.ha_replica_label);
-  const isDeduplicated = limits.accept_ha_samples && !limits.ha_tracker_disabled;
-  return isDeduplicated && isPair ? limits.ha_replica_label : undefined;
+  const pair = pairLabels(limits);
+  return pair && labels.has(pair.cluster) && labels.has(pair.replica) ? pair.replica : undefined;
 }

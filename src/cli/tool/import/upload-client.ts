@@ -13,7 +13,7 @@ import type { PartBlock } from "./part-block.ts";
 const REQUEST_TIMEOUT_MS = 5 * 60_000;
 const PROBE_TIMEOUT_MS = 30_000;
 /** Enough for a restart of the server. */
-const RETRIES_MS = [1_000, 2_000, 4_000, 8_000, 15_000, 30_000, 60_000];
+export const RETRIES_MS: readonly number[] = [1_000, 2_000, 4_000, 8_000, 15_000, 30_000, 60_000];
 /** For a turn to be validated, and for the validation. One that was interrupted resumes after five minutes. */
 const WAIT_MS_MAX = 30 * 60_000;
 const SILENT_WAIT_MS_MAX = 30_000;

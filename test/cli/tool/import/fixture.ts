@@ -83,7 +83,7 @@ export class Rig {
     const endMs = Date.parse(parameters.get("time") ?? "");
     const values = ((await this.stored()).series[key] ?? [])
       .filter(([timeMs]) => endMs - Number(rangeMs) < timeMs && timeMs <= endMs)
-      .map(([timeMs, value]) => [timeMs / 1000, value]);
+      .map(([timeMs, value]) => [timeMs / 1000, value.replace("Infinity", "Inf")]);
     const metric = Object.fromEntries(key.split(",").map((pair) => pair.split("=")));
     return { status: "success", data: { result: [{ metric, values }] } };
   }

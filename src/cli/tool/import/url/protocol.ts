@@ -1,0 +1,35 @@
+/** What the protocols of an import from a URL have in common. */
+import type { Label } from "../../../../model/labels.ts";
+import type { Samples } from "../../../../tsdb/block/sample-codec.ts";
+import type { ReadChunk, ReadQuestion } from "../../../../wire/remote-read.ts";
+
+export type RemoteSeries =
+  | { readonly labels: readonly Label[]; readonly chunks: readonly ReadChunk[] }
+  /** Times may repeat. */
+  | { readonly labels: readonly Label[]; readonly samples: Samples };
+
+/** Takes the next series of a response. False: no more are wanted. */
+export type OnSeries = (series: Iterable<RemoteSeries>) => Promise<boolean>;
+
+export interface Protocol {
+  /** Rejects with a SourceFailure unless the response was complete, or `onSeries` ended it. A series may come in parts. */
+  read(question: ReadQuestion, onSeries: OnSeries): Promise<void>;
+}
+
+/** The start of a frame or line whose end has not arrived. */
+export class Unfinished {
+  #parts: Uint8Array[] = [];
+  length = 0;
+
+  add(bytes: Uint8Array): void {
+    this.#parts.push(bytes);
+    this.length += bytes.length;
+  }
+
+  take(): Buffer {
+    const bytes = Buffer.concat(this.#parts);
+    this.#parts = [];
+    this.length = 0;
+    return bytes;
+  }
+}

@@ -1,0 +1,184 @@
+/** Imports from a server, newest day first, so that recent dashboards work early. */
+import type { TimeRange } from "../../../../base/time-range.ts";
+import { secondText } from "../../../../base/time-text.ts";
+import { CommandError, type CommandMachine, type ExitCode } from "../../../command.ts";
+import { harmless } from "../../table.ts";
+import { connect, type Destination } from "../destination.ts";
+import type { ImportJob } from "../importer.ts";
+import { Progress } from "../progress.ts";
+import { ResumeFile } from "../resume-file.ts";
+import { Sender } from "../sender.ts";
+import { expiryMs, limitWarnings, pairLabels } from "../tenant-limits.ts";
+import { Verdict } from "../verdict.ts";
+import { DayReader } from "./day-reader.ts";
+import { DAY_MS } from "./pieces.ts";
+import { SeriesLabels } from "./series-labels.ts";
+import { type SourceCounts, Spool } from "./spool.ts";
+import type { UrlSource } from "./url-source.ts";
+
+const REPEATED = "that the source has twice";
+
+interface UrlJob extends Omit<ImportJob, "sources"> {
+  readonly source: UrlSource;
+  /** The source's series lose these labels. */
+  readonly removedLabels: ReadonlySet<string>;
+}
+
+type OnProgress = (share: number) => void;
+
+export class UrlImporter {
+  readonly #job: UrlJob;
+  readonly #machine: CommandMachine;
+  readonly #verdict: Verdict;
+  readonly #nowMs: number;
+  readonly #range: TimeRange;
+  readonly #destination: Destination;
+  readonly #labels: SeriesLabels;
+  readonly #spool: Spool;
+  readonly #reader: DayReader;
+  readonly #sender: Sender;
+  readonly #resume: ResumeFile;
+  #conflicting = 0;
+  #expired = 0;
+
+  static async run(job: UrlJob, machine: CommandMachine): Promise<ExitCode> {
+    const importer = new UrlImporter(job, await connect(job, machine), machine);
+    try {
+      return await importer.#run();
+    } finally {
+      await importer.#spool.clear();
+    }
+  }
+
+  private constructor(job: UrlJob, destination: Destination, machine: CommandMachine) {
+    const { source, scratch, client, partBytesMax } = job;
+    const { limits, labels } = destination;
+    this.#job = job;
+    this.#machine = machine;
+    this.#verdict = new Verdict(machine);
+    this.#destination = destination;
+    this.#nowMs = machine.clock.nowMs() + 1;
+    this.#range = {
+      minTimeMs: Math.max(source.range.minTimeMs, 0),
+      maxTimeMs: Math.min(source.range.maxTimeMs, this.#nowMs - 1),
+    };
+    this.#labels = new SeriesLabels(job.removedLabels, limits && pairLabels(limits));
+    this.#spool = new Spool(scratch, this.#labels);
+    this.#reader = new DayReader(source, this.#spool, machine);
+    this.#sender = new Sender({ nowMs: this.#nowMs, partBytesMax }, scratch, client);
+    const identity = [job.identity, client.url, [...labels], [...job.removedLabels]];
+    this.#resume = new ResumeFile(machine.fileSystem, job.workDirectory, identity);
+  }
+
+  async #run(): Promise<ExitCode> {
+    const { out, err } = this.#machine;
+    const { queries, limits } = this.#destination;
+    await this.#resume.load();
+    const { samples, oldestMs } = await this.#readDays();
+    const end = secondText(this.#range.maxTimeMs);
+    if (samples === 0) {
+      throw new CommandError(
+        `${this.#job.source.client.url} returned no samples up to ${end}; check --source-tenant, --match, --start and --end`,
+      );
+    }
+    const warnings = limits ? limitWarnings(limits, oldestMs, this.#nowMs) : [];
+    for (const warning of warnings) err(`warning: ${warning}`);
+    for (const [cluster, replica] of this.#labels.replicas) {
+      err(
+        harmless(
+          `The label of the replica ${replica} of ${cluster} is left out, as distributors remove it from pushes.`,
+        ),
+      );
+    }
+    if (this.#conflicting > 0) {
+      this.#verdict.lose(
+        `Left out ${this.#conflicting} samples that have the series and time of another, but a different value. The largest value was kept.`,
+      );
+    }
+    const isPart = this.#job.source.matchers.length > 0 || this.#range.minTimeMs > 0;
+    out(
+      `The source returned ${isPart ? "the selected " : ""}samples from the day of ${secondText(oldestMs).slice(0, 10)} to ${end}. If remote_write begins after that, import again to close the gap.`,
+    );
+    if (this.#job.isDryRun) {
+      out(`Would import ${samples - this.#expired} samples. Nothing was uploaded.`);
+      return this.#verdict.concludeDry();
+    }
+    await this.#resume.discard();
+    return await this.#verdict.conclude({ queries, limits, nowMs: this.#nowMs });
+  }
+
+  async #readDays(): Promise<{ readonly samples: number; readonly oldestMs: number }> {
+    const range = this.#range;
+    const totalMs = range.maxTimeMs + 1 - (await this.#reader.estimateOldestMs(range));
+    const size = `about ${Math.ceil(totalMs / DAY_MS)} days`;
+    const progress = new Progress("Importing", totalMs, this.#machine, size);
+    const found = { samples: 0, oldestMs: Infinity };
+    let [doneFromMs, wasEmpty] = [range.maxTimeMs + 1, false];
+    try {
+      for await (const day of this.#reader.days(range, () => wasEmpty)) {
+        const onProgress = progress.next(doneFromMs - day.minTimeMs);
+        doneFromMs = day.minTimeMs;
+        const samples = (await this.#resumed(day)) ?? (await this.#readDay(day, onProgress));
+        onProgress(1);
+        wasEmpty = samples === 0;
+        found.samples += samples;
+        if (!wasEmpty) found.oldestMs = day.minTimeMs;
+      }
+    } catch (error) {
+      this.#machine.err(
+        "The import has stopped. Once the cause is fixed, the same command resumes it.",
+      );
+      throw error;
+    }
+    return found;
+  }
+
+  /** The day's samples, if an interrupted import has finished it. */
+  async #resumed(day: TimeRange): Promise<number | undefined> {
+    const finished = this.#job.isDryRun ? undefined : this.#resume.get(keyOf(day));
+    if (finished === undefined || !(await this.#job.client.has(finished.lastUlid)))
+      return undefined;
+    const { tally, probes, repeated = 0 } = finished;
+    this.#machine.err(`Resuming: ${secondText(day.minTimeMs).slice(0, 10)} is done.`);
+    this.#verdict.add({ ...tally, uploaded: 0, present: tally.uploaded + tally.present }, probes);
+    this.#verdict.skip(REPEATED, repeated);
+    return tally.source;
+  }
+
+  /** Returns the number of distinct samples. */
+  async #readDay(day: TimeRange, onProgress: OnProgress): Promise<number> {
+    const { limits, labels } = this.#destination;
+    const isExpired = limits !== undefined && day.maxTimeMs + 1 < expiryMs(limits, this.#nowMs);
+    if (isExpired || this.#job.isDryRun) {
+      const source = this.#distinct(await this.#reader.read(day, undefined, onProgress));
+      const expired = isExpired ? source : 0;
+      this.#verdict.add({ source, expired });
+      this.#expired += expired;
+      return source;
+    }
+    let counts: SourceCounts = { samples: 0, repeated: 0, conflicting: 0 };
+    const { lastUlid, probes, ...sent } = await this.#sender.send(labels, async (splitter) => {
+      counts = await this.#reader.read(day, splitter, onProgress);
+    });
+    const tally = { ...sent.tally, source: this.#distinct(counts) };
+    this.#verdict.add(tally, probes);
+    // A recent day may still get late samples, and a loss must be reported again.
+    const isFinal =
+      day.maxTimeMs < this.#nowMs - DAY_MS && tally.expired + counts.conflicting === 0;
+    if (lastUlid !== undefined && isFinal) {
+      const { repeated } = counts;
+      await this.#resume.add(keyOf(day), { lastUlid, tally, probes: probes.slice(-1), repeated });
+    }
+    return tally.source;
+  }
+
+  #distinct({ samples, repeated, conflicting }: SourceCounts): number {
+    this.#verdict.skip(REPEATED, repeated);
+    this.#conflicting += conflicting;
+    return samples - repeated - conflicting;
+  }
+}
+
+function keyOf({ minTimeMs, maxTimeMs }: TimeRange): string {
+  return `${minTimeMs} ${maxTimeMs}`;
+}

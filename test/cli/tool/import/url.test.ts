@@ -1,0 +1,216 @@
+/** `muninn tool import` from a URL. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import * as fc from "fast-check";
+import { halvesOf, questionOf, WHOLE_DAY } from "../../../../src/cli/tool/import/url/pieces.ts";
+import { compileMatcher } from "../../../../src/model/compiled-matcher.ts";
+import { STALE_BITS } from "../../../../src/wire/histogram.ts";
+import { decodeReadFrame } from "../../../../src/wire/remote-read.ts";
+import { decodeSampledResponse } from "../../../../src/wire/remote-read-samples.ts";
+import type { AnySample } from "../../../testkit/encoded-series.ts";
+import { histogram } from "../../../testkit/histograms.ts";
+import { SEED } from "../../../testkit/seed.ts";
+import { DAY_MS, HOUR_MS, NOW_MS } from "./fixture.ts";
+import { SOURCE, type SourceSeries, UrlRig } from "./url-fixture.ts";
+
+const EXPORT = `${SOURCE}/api/v1/export`;
+
+/** Every six hours from noon so many days ago, so that some fall on midnight. */
+function since(daysAgo: number, ...values: AnySample[1][]): AnySample[] {
+  return values.map((value, i) => [NOW_MS - daysAgo * DAY_MS + 6 * i * HOUR_MS, value]);
+}
+
+const FLOATS: SourceSeries[] = [
+  [{ __name__: "a", text: "é" }, [...since(900, 1, 2), ...since(3, 0.1, "stale", Infinity, 4, 5)]],
+  [{ __name__: "ab" }, since(3, -Infinity, 1e300, 3)],
+  [{ __name__: "b" }, since(3, 1, 2, 3)],
+  [{ __name__: "unlisted" }, since(3, 7)],
+];
+const MIXED: SourceSeries = [
+  { __name__: "h" },
+  since(3, 1, histogram({ sum: 1 }), histogram({ sum: 2 }), "stale", Number.NaN, histogram({})),
+];
+
+function rigWith(series: readonly SourceSeries[], ...limits: ConstructorParameters<typeof UrlRig>) {
+  return Object.assign(new UrlRig(...limits), { series });
+}
+
+async function assertImported(rig: UrlRig, ...words: string[]): Promise<string> {
+  const { code, text } = await rig.run(...words);
+  assert.equal(code, 0, text);
+  assert.match(text, /The counts match/);
+  assert.deepEqual((await rig.stored()).series, rig.expected);
+  return text;
+}
+
+async function assertStopped(rig: UrlRig, reason: RegExp, ...words: string[]): Promise<void> {
+  const { code, text } = await rig.run(...words);
+  assert.notEqual(code, 0, text);
+  assert.match(text, reason);
+  assert.doesNotMatch(text, /counts match/);
+}
+
+for (const [format, clips] of [
+  ["chunks", true],
+  ["chunks", false],
+  ["samples", true],
+  ["samples", false],
+] as const) {
+  test(`remote read of ${format}${clips ? "" : " beyond the range"} gives one block a day, across gaps${clips ? "" : " [slow]"}`, async () => {
+    const rig = Object.assign(rigWith([...FLOATS, MIXED]), { format, clips });
+    await assertImported(rig, SOURCE);
+    assert.equal((await rig.stored()).metas.length, 3);
+    assert.ok(rig.questions.length < 100, `${rig.questions.length} requests`);
+  });
+}
+
+test("a request that meets a limit is divided by name, then by time [slow]", async () => {
+  const rig = rigWith([...FLOATS, MIXED]);
+  rig.refuse = (_, found) =>
+    found.flatMap(([, own]) => own).length > 2 ? { status: 422, body: "too many" } : undefined;
+  await assertImported(rig, SOURCE);
+
+  const stuck = rigWith(FLOATS);
+  stuck.refuse = (_, found) => (found.length > 0 ? { status: 400, body: "a limit" } : undefined);
+  await assertStopped(stuck, /status 400: a limit\n.*raise it/, SOURCE);
+});
+
+test("the halves of a piece select each name once, whether or not the source listed it", async () => {
+  const name = fc.string({ unit: fc.constantFrom(...Array.from("ab_.|\\\né😀")), maxLength: 4 });
+  const property = fc.property(fc.array(name), fc.array(name), (listed, others) => {
+    let pieces = [WHOLE_DAY];
+    for (let i = 0; i < 3; i++) pieces = pieces.flatMap((one) => halvesOf(one, listed) ?? [one]);
+    const questions = pieces.flatMap(
+      (piece) => questionOf(piece, { minTimeMs: 5, maxTimeMs: 5 }, []) ?? [],
+    );
+    for (const one of [...listed, ...others]) {
+      const found = questions.filter(({ matchers }) =>
+        matchers.every((matcher) => compileMatcher(matcher).matches(one)),
+      );
+      assert.equal(found.length, 1);
+    }
+  });
+  await fc.assert(property, { seed: SEED, numRuns: 20 });
+});
+
+const firstFrame = (body: Buffer) => body.subarray(0, decodeReadFrame(body, 0)?.end);
+
+test("a response that is cut short never ends in matching counts [slow]", async () => {
+  const error = Buffer.from("block is corrupt\n");
+  for (const [url, format, damage, reason] of [
+    [SOURCE, "chunks", firstFrame, /the stream ends early/],
+    [SOURCE, "chunks", (body: Buffer) => body.subarray(0, -3), /a frame ends early/],
+    [SOURCE, "chunks", (body: Buffer) => Buffer.concat([firstFrame(body), error]), /is corrupt/],
+    [SOURCE, "chunks", (body: Buffer) => body.with(10, ~body[10]!) as Buffer, /checksum/],
+    [SOURCE, "samples", (body: Buffer) => body.subarray(0, -1), /malformed/],
+    [EXPORT, "chunks", (body: Buffer) => body.subarray(body.indexOf("\n") + 1), /source counts/],
+    [EXPORT, "chunks", (body: Buffer) => body.subarray(0, -1), /a line ends early/],
+    [EXPORT, "chunks", (body: Buffer) => Buffer.concat([body, error]), /is corrupt/],
+  ] as const) {
+    const series = FLOATS.slice(1);
+    const always = { format, damage: (body: Buffer) => damage(Buffer.from(body)) };
+    await assertStopped(Object.assign(rigWith(series), always), reason, url, "--start=4d");
+
+    // Nothing of the damaged responses is kept.
+    let left = 2;
+    const twice = { format, damage: (body: Buffer) => (left-- > 0 ? always.damage(body) : body) };
+    const text = await assertImported(Object.assign(rigWith(series), twice), url, "--start=4d");
+    assert.doesNotMatch(text, /Merged/);
+  }
+});
+
+test("samples keep their stale markers, and are refused wherever their block is cut", async () => {
+  const rig = Object.assign(rigWith([MIXED, ...FLOATS]), { format: "samples" as const });
+  const bodies: Buffer[] = [];
+  rig.damage = (body) => (bodies.push(body), body);
+  await rig.run(SOURCE, "--start=4d", "--dry-run");
+  const words = bodies
+    .flatMap((body) => [...decodeSampledResponse(body, 1e6)])
+    .flatMap(({ floats }) => [...new BigUint64Array(floats.values.buffer)]);
+  assert.ok(words.includes(STALE_BITS));
+  for (const body of bodies) {
+    for (let end = 0; end < body.length; end++) {
+      assert.throws(() => [...decodeSampledResponse(body.subarray(0, end), 1e6)], /malformed/);
+    }
+  }
+});
+
+test("a source's warning stops the import", async () => {
+  const rig = Object.assign(rigWith(FLOATS), { warnings: ["store a is down"] });
+  await assertStopped(rig, /the source warns: store a is down/, SOURCE);
+  await assertStopped(rig, /the source warns: store a is down/, EXPORT);
+});
+
+test("an interrupted import resumes with the first unfinished day", async () => {
+  const rig = rigWith(FLOATS);
+  const isRecent = ({ maxTimeMs }: { maxTimeMs: number }) => maxTimeMs > NOW_MS - 10 * DAY_MS;
+  rig.refuse = (question) => (isRecent(question) ? undefined : { status: 503, body: "away" });
+  await assertStopped(rig, /the same command resumes it.*status 503: away/s, SOURCE);
+  rig.refuse = () => undefined;
+  const text = await assertImported(rig, SOURCE);
+  assert.match(text, /Uploaded 1 blocks; the server had 2 more already/);
+  assert.match(text, /Resuming: 2024-10-02 is done/);
+  assert.deepEqual(await rig.disk.list("work"), []);
+});
+
+test("VictoriaMetrics' repeated samples are stored once, and different ones are a loss", async () => {
+  await assertImported(rigWith(FLOATS), EXPORT);
+  const [first, second] = since(3, 1, 2) as [AnySample, AnySample];
+  const repeated = rigWith([[{ __name__: "a" }, [first, first, second]]]);
+  const { code, text } = await repeated.run(EXPORT);
+  assert.equal(code, 0, text);
+  assert.match(text, /Left out 1 samples that the source has twice/);
+
+  const different = rigWith([[{ __name__: "a" }, [first, [first[0], 9], second]]]);
+  await assertStopped(different, /Left out 1 samples .* a different value/, EXPORT);
+  const [stored] = Object.values((await different.stored()).series);
+  assert.deepEqual(stored, [
+    [first[0], "9"],
+    [second[0], "2"],
+  ]);
+});
+
+test("a replica's label is removed as from pushes, and a second replica is refused", async () => {
+  const of = (replica: string): SourceSeries => [
+    { __name__: "up", __replica__: replica, cluster: "eu", old: "x" },
+    since(3, 1),
+  ];
+  const rig = rigWith([of("a"), of("b")]);
+  await assertStopped(rig, /--match='\{__replica__!="b"\}'/, SOURCE);
+  const flags = ['--match={__replica__="a"}', "--external-label=old=", "--external-label=new=y"];
+  assert.equal((await rig.run(SOURCE, ...flags)).code, 0);
+  rig.series = [[{ __name__: "up", cluster: "eu", new: "y" }, since(3, 1)]];
+  assert.deepEqual((await rig.stored()).series, rig.expected);
+});
+
+test("a range, the retention and a dry run limit what is uploaded", async () => {
+  const rig = rigWith(FLOATS, { compactorBlocksRetentionPeriodMs: 100 * DAY_MS });
+  assert.match((await rig.run(SOURCE, "--dry-run")).text, /Would import 12 samples/);
+  assert.match((await rig.run(SOURCE, "--dry-run", "--start=3d", "--end=66h")).text, /import 4 /);
+  assert.deepEqual((await rig.stored()).metas, []);
+  const { code, text } = await rig.run(SOURCE);
+  assert.equal(code, 0, text);
+  assert.match(text, /The counts match, except for 2 samples older than the retention/);
+});
+
+test("the source gets its own tenant and credential, and mistakes name their cure", async () => {
+  const rig = rigWith(FLOATS);
+  rig.env = { MUNINN_TOKEN: "ours" };
+  await rig.run(SOURCE, "--start=1d");
+  assert.deepEqual(rig.requests[0]?.headers, {});
+  rig.env["MUNINN_SOURCE_TOKEN"] = "theirs";
+  await assertStopped(rig, /returned no samples/, SOURCE, "--start=1d", "--source-tenant=old");
+  assert.deepEqual(rig.requests.at(-1)?.headers?.["authorization"], "Bearer theirs");
+  assert.deepEqual(rig.requests.at(-1)?.headers?.["x-scope-orgid"], "old");
+
+  await assertStopped(rig, /status 404.*\nName the whole URL/, `${SOURCE}/graph`);
+  await assertStopped(
+    rig,
+    /^http:\/\/\*+@source: write the source like/,
+    "http://me:secret@source",
+  );
+  await assertStopped(rig, /one URL, or directories/, SOURCE, "data");
+  await assertStopped(rig, /--start applies only to a URL/, "data", "--start=1d");
+  rig.refuse = () => ({ status: 401, body: "no org id" });
+  await assertStopped(rig, /--source-tenant/, SOURCE);
+});
