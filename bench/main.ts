@@ -41,6 +41,7 @@ import { ingest } from "./programs/ingest.ts";
 import { isolation, tenantIsolation } from "./programs/isolation.ts";
 import { manySeries, manySeriesMillion, manySeriesReplicas } from "./programs/many-series.ts";
 import { idleTenants, memory } from "./programs/memory.ts";
+import { move, moveMillion } from "./programs/move.ts";
 import { newSeries } from "./programs/new-series.ts";
 import { noRules } from "./programs/no-rules.ts";
 import { ordinaryLoad } from "./programs/ordinary-load.ts";
@@ -121,6 +122,8 @@ const PROGRAMS = [
   blocks,
   compaction,
   importBlock,
+  move,
+  moveMillion,
 ];
 const PAGE = join(import.meta.dirname, "../docs/guarantees/performance.md");
 const SMOKE_SCALE = 0.01;

@@ -68,6 +68,8 @@ const ROWS: Readonly<Record<string, readonly string[]>> = {
   "no-rules": ["no-rules-cpu", "no-rules-memory"],
   compaction: ["merge-speed", "merge-memory", "copies-cpu"],
   import: ["import-time", "import-memory"],
+  move: ["move-read-speed", "move-read-day-memory", "move-export-memory"],
+  "move-million": ["move-million-read-memory", "move-million-export-speed"],
 };
 
 /** These run as one, to share their data. */

@@ -1,9 +1,6 @@
 /** `muninn tool import` of one large block into a server on this machine. */
-import { execFile } from "node:child_process";
 import { join } from "node:path";
-import { promisify } from "node:util";
 import { temporaryFolder } from "../../e2e/harness/folder.ts";
-import { LAUNCHER } from "../../e2e/harness/launcher.ts";
 import { Muninn } from "../../e2e/harness/muninn.ts";
 import { NodeFileSystem } from "../../src/sys/node-file-system.ts";
 import { writeBlock } from "../../src/tsdb/block/block-writer.ts";
@@ -11,11 +8,11 @@ import { blockSource } from "../loadgen/block-source.ts";
 import { cpuSeconds, folderBytes } from "../process-usage.ts";
 import { MUNINN } from "../servers/kinds.ts";
 import { type BenchContext, type BenchProgram, scaled } from "./program.ts";
+import { timedTool } from "./timed-tool.ts";
 
 const ULID = "01HZZZZZZZ0000000000000000";
 const RANGE_MS = 7_200_000;
 const ROUNDS = 120;
-const USAGE = new URL("./usage-at-exit.ts", import.meta.url).href;
 
 const TIME = {
   id: "import-time",
@@ -52,20 +49,15 @@ export const importBlock: BenchProgram = {
       flags: ["-compactor.block-upload-enabled=true"],
     });
     const serverSeconds = cpuSeconds(muninn.program.pid);
-    const beganMs = performance.now();
-    const { stdout } = await promisify(execFile)(process.execPath, [
-      `--import=${USAGE}`,
-      LAUNCHER,
-      ...["tool", "import", source, "--tenant=bench", `--url=${muninn.url}`],
+    const words = [
+      ...["import", source, "--tenant=bench", `--url=${muninn.url}`],
       ...["--external-label=city=oslo", "--external-label=monitor=a", `--work-dir=${folder.path}`],
-    ]);
-    const seconds = (performance.now() - beganMs) / 1000;
-    const [, cpu, peak] = /The counts match.*^usage (\S+) (\S+)$/ms.exec(stdout) ?? [];
-    if (peak === undefined) throw new Error(`the import failed:\n${stdout}`);
+    ];
+    const { seconds, cpuSeconds: cpu, peakMiB } = await timedTool(words, "The counts match");
     table.add(MUNINN.name, TIME, seconds);
     table.add(MUNINN.name, SPEED, folderBytes(source) / 1e6 / seconds);
-    table.add(MUNINN.name, CPU, Number(cpu));
+    table.add(MUNINN.name, CPU, cpu);
     table.add(MUNINN.name, SERVER_CPU, cpuSeconds(muninn.program.pid) - serverSeconds);
-    table.add(MUNINN.name, MEMORY, Number(peak) / 2 ** 20);
+    table.add(MUNINN.name, MEMORY, peakMiB);
   },
 };
