@@ -26,9 +26,9 @@ async function adopt(tenant: string, count: number, encoding: number): Promise<v
 test("compaction merges histograms and keeps undecodable chunks, at every resolution", async () => {
   await using folder = await temporaryFolder("foreign-chunks");
   const bucket = join(folder.path, "blocks");
-  await adopt(join(bucket, "differing"), 3, 5);
+  await adopt(join(bucket, "differing"), 3, 7);
   await adopt(join(bucket, "histograms"), 3, 2);
-  await adopt(join(bucket, "identical"), 2, 5);
+  await adopt(join(bucket, "identical"), 2, 7);
   const filesOf = async (tenant: string, name: string) =>
     (await readdir(join(bucket, tenant), { recursive: true })).filter((path) =>
       path.endsWith(`/${name}`),
@@ -46,7 +46,7 @@ test("compaction merges histograms and keeps undecodable chunks, at every resolu
   assert.equal((await filesOf("differing", "no-compact-mark.json")).length, 3);
   // Two sources, the merged block and its lossless copy.
   assert.equal((await filesOf("identical", "meta.json")).length, 4);
-  assert.equal((await filesOf("histograms", "meta.json")).length, 5);
+  assert.equal((await filesOf("histograms", "meta.json")).length, 7);
 
   await using muninn = await Muninn.start({
     dataDirectory: folder.path,
@@ -69,7 +69,7 @@ test("compaction merges histograms and keeps undecodable chunks, at every resolu
       for (const metric of ["latency", "mixed"]) {
         const { status, body } = await ask(tenant, metric);
         assert.equal(status, tenant === "histograms" ? 200 : 422, body);
-        assert.match(body, tenant === "histograms" ? /"468"/ : /unsupported encoding 5 /);
+        assert.match(body, tenant === "histograms" ? /"468"/ : /unsupported encoding 7 /);
       }
     }
   }

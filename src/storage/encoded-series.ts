@@ -1,3 +1,4 @@
+import { isHistogramEncoding } from "../kernel/host/histogram-chunks.ts";
 import * as Chunks from "../kernel/layout/chunks.ts";
 
 /**
@@ -53,6 +54,9 @@ export const CHUNK_ENCODING = {
   floatHistogram: Chunks.ENCODING_FLOAT_HISTOGRAM,
   /** Floats as newer Prometheus releases can write them. Read and copied; what is encoded again becomes XOR. */
   xor2: Chunks.ENCODING_XOR2,
+  /** Native histograms with start times. Read and copied; what is encoded again loses the start times. */
+  histogramSt: Chunks.ENCODING_HISTOGRAM_ST,
+  floatHistogramSt: Chunks.ENCODING_FLOAT_HISTOGRAM_ST,
   /** Samples as they lie in memory: (int64 little-endian timestamp ms, float64 little-endian value), sorted. */
   raw: Chunks.ENCODING_RAW,
   /**
@@ -66,8 +70,11 @@ export const CHUNK_ENCODING = {
   aggregates: 255,
 } as const;
 
-export function isHistogramEncoding(encoding: number | undefined): boolean {
-  return encoding === CHUNK_ENCODING.histogram || encoding === CHUNK_ENCODING.floatHistogram;
+export { isHistogramEncoding };
+
+/** Such a chunk keeps its counter reset header in the two high bits of its sample count. */
+export function isHistogramWithStarts(encoding: number | undefined): boolean {
+  return encoding === CHUNK_ENCODING.histogramSt || encoding === CHUNK_ENCODING.floatHistogramSt;
 }
 
 /** Of the float samples in a block. */

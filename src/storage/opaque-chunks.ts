@@ -8,13 +8,16 @@ import { decodeText } from "../base/short-text.ts";
 import type { TimeRange } from "../base/time-range.ts";
 import { timeText } from "../base/time-text.ts";
 import { formatLabels, type Label } from "../model/labels.ts";
-import { CHUNK_ENCODING, type EncodedSeriesSet, isSampleEncoding } from "./encoded-series.ts";
+import {
+  CHUNK_ENCODING,
+  type EncodedSeriesSet,
+  isSampleEncoding,
+  type SeriesLabels,
+} from "./encoded-series.ts";
 
 const ENCODING_NAMES: Readonly<Record<number, string>> = {
   2: "downsampled native histogram of Thanos",
   3: "downsampled native histogram of Thanos",
-  5: "native histogram with start times",
-  6: "native float histogram with start times",
 };
 
 /** The encoding that makes the chunk opaque; undefined if it can be decoded. */
@@ -53,7 +56,7 @@ function opaqueAggregate(bytes: Uint8Array): number | undefined {
 }
 
 /** The series' labels, for an error message. */
-export function formatSeries(set: EncodedSeriesSet, series: number): string {
+export function formatSeries(set: SeriesLabels, series: number): string {
   const text = (at: number): string => {
     const symbol = set.labels[at] as number;
     return decodeText(set.symbolBytes, set.symbolOffsets[symbol], set.symbolOffsets[symbol + 1]);

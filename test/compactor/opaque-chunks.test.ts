@@ -27,7 +27,7 @@ async function tenantWith(...ulids: string[]): Promise<TestTenant> {
   for (const ulid of ulids) {
     for (const file of ["chunks/000001", "index", "tombstones", "meta.json"]) {
       const bytes = readFileSync(join(TESTDATA, ulid, file));
-      if (file.startsWith("chunks/")) relabelHistograms(bytes, 5);
+      if (file.startsWith("chunks/")) relabelHistograms(bytes, 7);
       await tenant.bucket.put(`${TENANT}/${ulid}/${file}`, bytes);
     }
   }
@@ -101,7 +101,7 @@ test("replicas whose opaque chunks differ are kept, and the tenant's other work 
   assert.equal(unsupported, 1);
   assert.match(
     failures.join(),
-    /^block 01\w+: series .*latency.* encoding 5 \(native histogram with start times\), and it overlaps/,
+    /^block 01\w+: series .*latency.* encoding 7 \(unknown\), and it overlaps/,
   );
   assert.deepEqual(await sampleCounts(tenant), [2, 3 * 464, 3 * 468, 3 * 468]);
   const why = await whyNotToCompact(tenant.bucket, `${TENANT}/${WITH_GAP}/no-compact-mark.json`);
@@ -168,7 +168,7 @@ test("a tombstone inside an opaque chunk keeps the block until the series expire
   assert.deepEqual(await sampleCounts(tenant), [2 * 468]);
 });
 
-for (const encoding of [0, 5, 77]) {
+for (const encoding of [0, 7, 77]) {
   test(`encoding ${encoding} is copied between floats, and refused where floats overlap it [slow]`, async () => {
     for (const floatMs of [15, 30]) {
       const tenant = new TestTenant();
@@ -197,7 +197,7 @@ test("failing jobs do not starve later ones", async () => {
   for (let day = 0; day < 10; day++) {
     const fromMs = day * DAY_MS;
     const columns = columnsOf([0, 1].map((ms) => [START_MS + fromMs + ms, 1]));
-    const chunks = [{ columns, encoding: day < 9 ? 5 : 1 }];
+    const chunks = [{ columns, encoding: day < 9 ? 7 : 1 }];
     await tenant.upload([{ labels: { __name__: "m" }, chunks }], {
       fromMs,
       toMs: fromMs + HOUR_MS,
@@ -215,8 +215,8 @@ test("queries read blocks that were left out of their day's merged block, at any
   for (const [i, [hour, encoding]] of (
     [
       [0, 1],
-      [2, 5],
-      [2, 5],
+      [2, 7],
+      [2, 7],
       [4, 1],
     ] as const
   ).entries()) {
@@ -239,7 +239,7 @@ test("queries read blocks that were left out of their day's merged block, at any
         hints: { resolutionMaxMs, aggregates: ["count"] },
       });
       assert.equal(
-        chunkEncodings.filter((encoding) => encoding === 5).length,
+        chunkEncodings.filter((encoding) => encoding === 7).length,
         2,
         `at ${resolutionMaxMs}`,
       );

@@ -217,7 +217,7 @@ test("times that do not grow, foreign encodings and broken lengths are errors", 
   assertMalformed(kernel, encodeRaw(backwards), "raw");
   assertMalformed(kernel, new Uint8Array(17), "raw");
   const set = setOf([{ columns: columnsOf([[1, 1]]) }]);
-  assert.throws(() => decode(kernel, { ...set, chunkEncodings: Uint8Array.of(5) }), /encoding/);
+  assert.throws(() => decode(kernel, { ...set, chunkEncodings: Uint8Array.of(7) }), /encoding/);
   assert.throws(
     () => decode(kernel, { ...set, chunkByteLengths: Uint32Array.of(1_000_000) }),
     /malformed/,

@@ -273,7 +273,7 @@ const stored: fc.Arbitrary<TestSeries> = fc
 
 test("a chunk that cannot be decoded fails the read by name, unless it is outside the range", () => {
   for (const format of ["samples", "chunks"] as const) {
-    for (const encoding of [5, 6, 77]) {
+    for (const encoding of [7, 77]) {
       const chunks = [
         { columns: columnsOf([[10, 1]]) },
         { columns: columnsOf([[20, 1]]), encoding },

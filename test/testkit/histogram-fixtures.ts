@@ -20,3 +20,15 @@ export function histogramFixtures(): HistogramFixture[] {
     chunks: chunks.map(bytesOf).map((chunk) => ({ encoding: chunk[0]!, bytes: chunk.slice(1) })),
   }));
 }
+
+/** Chunks of encodings 5 and 6. `plain` has the same samples in encoding 2 or 3. */
+export function histogramStFixtures() {
+  const path = `${import.meta.dirname}/../kernel/testdata/histogram-st-chunks.json`;
+  const entries: { name: string; encoding: number; count: number; chunk: string; plain: string }[] =
+    JSON.parse(readFileSync(path, "utf8"));
+  return entries.map(({ chunk, plain, ...rest }) => ({
+    ...rest,
+    bytes: Uint8Array.fromBase64(chunk),
+    plain: Uint8Array.fromBase64(plain),
+  }));
+}

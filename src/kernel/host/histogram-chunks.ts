@@ -24,15 +24,16 @@ export interface HistogramChunk {
 /** One instance per thread: no state outlives a call, and results are copies. */
 let instance: (Exports & { readonly memory: WebAssembly.Memory }) | undefined;
 
+export function isHistogramEncoding(encoding = 0): boolean {
+  return encoding < 32 && ((Chunks.HISTOGRAM_ENCODINGS >> encoding) & 1) === 1;
+}
+
 /**
  * The samples of a chunk, staleness markers included, with the hints that Prometheus reads: gauge, or unknown for the first sample
  * and "no reset" for the others. Throws OpError "corruption".
  */
 export function decodeHistogramChunk(encoding: number, bytes: Uint8Array): HistogramSamples {
-  assert(
-    encoding === Chunks.ENCODING_HISTOGRAM || encoding === Chunks.ENCODING_FLOAT_HISTOGRAM,
-    "a histogram chunk has encoding 2 or 3",
-  );
+  assert(isHistogramEncoding(encoding), "the chunk has an encoding of histograms");
   const kernel = (instance ??= instantiateKernel<Exports>());
   const at = kernel.histogramInput(bytes.length);
   new Uint8Array(kernel.memory.buffer).set(bytes, at);

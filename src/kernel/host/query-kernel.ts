@@ -2,6 +2,7 @@ import { assert } from "../../base/assert.ts";
 import { OpError } from "../../base/errors.ts";
 import * as Chunks from "../layout/chunks.ts";
 import * as Query from "../layout/query.ts";
+import { isHistogramEncoding } from "./histogram-chunks.ts";
 import { instantiateKernel } from "./module.ts";
 import type { QueryExports } from "./query-exports.ts";
 import { type EdgeWindows, QueryHistograms, type RowResult } from "./query-histograms.ts";
@@ -414,10 +415,6 @@ export interface ChunkSource {
   readonly chunkByteOffsets: Uint32Array;
   readonly chunkByteLengths: Uint32Array;
   readonly data: Uint8Array;
-}
-
-function isHistogramEncoding(encoding: number): boolean {
-  return encoding === Chunks.ENCODING_HISTOGRAM || encoding === Chunks.ENCODING_FLOAT_HISTOGRAM;
 }
 
 function isOutside(

@@ -4,9 +4,16 @@ export const ENCODING_XOR: u32 = 1;
 export const ENCODING_HISTOGRAM: u32 = 2;
 export const ENCODING_FLOAT_HISTOGRAM: u32 = 3;
 export const ENCODING_XOR2: u32 = 4;
+export const ENCODING_HISTOGRAM_ST: u32 = 5;
+export const ENCODING_FLOAT_HISTOGRAM_ST: u32 = 6;
 export const ENCODING_RAW: u32 = 128;
 export const ENCODING_WINDOWS: u32 = 129;
 export const ENCODING_PACKED: u32 = 131;
+
+/** One bit for each encoding of native histograms. */
+export const HISTOGRAM_ENCODINGS: u32 = 0b110_1100;
+/** In encodings 5 and 6, the counter reset header takes the two high bits of the sample count. */
+export const ST_COUNT_MASK: u32 = 0x3fff;
 
 // An entry of the table of chunks to decode. It starts with the u32 offset of the chunk's bytes.
 export const TABLE_LENGTH: usize = 4; // u32

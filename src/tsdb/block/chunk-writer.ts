@@ -1,5 +1,10 @@
 import type { FileSystem } from "../../base/file-system.ts";
-import { CHUNK_ENCODING, type EncodedSeriesSet } from "../../storage/encoded-series.ts";
+import { ST_COUNT_MASK } from "../../kernel/layout/chunks.ts";
+import {
+  CHUNK_ENCODING,
+  type EncodedSeriesSet,
+  isHistogramWithStarts,
+} from "../../storage/encoded-series.ts";
 import type { BlockFile } from "./block-meta.ts";
 import { type Segment, SegmentWriter } from "./segment-writer.ts";
 import { TimesSharer } from "./shared-times.ts";
@@ -75,5 +80,6 @@ export function chunkSampleCount(set: EncodedSeriesSet, chunk: number): number {
     while ((data[at] as number) >= 128) at++;
     at += 2;
   }
-  return ((data[at] as number) << 8) | (data[at + 1] as number);
+  const count = ((data[at] as number) << 8) | (data[at + 1] as number);
+  return isHistogramWithStarts(set.chunkEncodings[chunk]) ? count & ST_COUNT_MASK : count;
 }

@@ -7,7 +7,11 @@ import {
 } from "../../kernel/host/chunk-kernel.ts";
 import { decodeHistogramChunk, encodeHistogramChunks } from "../../kernel/host/histogram-chunks.ts";
 import type { HistogramColumn } from "../../model/histogram.ts";
-import { CHUNK_ENCODING, isHistogramEncoding } from "../../storage/encoded-series.ts";
+import {
+  CHUNK_ENCODING,
+  isHistogramEncoding,
+  isHistogramWithStarts,
+} from "../../storage/encoded-series.ts";
 import { decodeHistogram, STALE_BITS } from "../../wire/histogram.ts";
 
 /** Samples of one series by ascending time. Without `histograms`, all are floats. */
@@ -38,7 +42,7 @@ interface Row {
 
 /** `reset_hint = UNKNOWN`. Appended to a message, it overrides the hint in it. */
 const UNKNOWN_HINT = Uint8Array.of(14 << 3, 0);
-/** In the third byte of a histogram chunk. */
+/** In the counter reset header of a histogram chunk. */
 const GAUGE_HEADER = 0b1100_0000;
 
 /** Decodes and encodes series that may hold both floats and native histograms. Results are valid until the next call. */
@@ -129,7 +133,8 @@ export class SampleCodec {
     }
     const bytes = chunk.data.subarray(chunk.offset, chunk.offset + chunk.length);
     const { timestampsMs, values, histograms } = decodeHistogramChunk(chunk.encoding, bytes);
-    const isGauge = ((bytes[2] ?? 0) & GAUGE_HEADER) === GAUGE_HEADER;
+    const header = bytes[isHistogramWithStarts(chunk.encoding) ? 0 : 2];
+    const isGauge = ((header ?? 0) & GAUGE_HEADER) === GAUGE_HEADER;
     return { times: Float64Array.from(timestampsMs, Number), values, histograms, isGauge };
   }
 }

@@ -142,7 +142,7 @@ test("rewrite removes a copy that does not match its source", async (t) => {
   assert.deepEqual(await disk.list("new"), []);
 });
 
-for (const encoding of [5, 77]) {
+for (const encoding of [7, 77]) {
   test(`chunks of encoding ${encoding} are copied intact or named, never skipped silently`, async () => {
     const disk = new MemoryFileSystem();
     const columns = columnsOf([

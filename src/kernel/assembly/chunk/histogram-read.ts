@@ -11,10 +11,14 @@ import * as H from "../histogram/record";
 import { alloc } from "../base/memory";
 import {
   ENCODING_FLOAT_HISTOGRAM,
+  ENCODING_FLOAT_HISTOGRAM_ST,
+  ENCODING_HISTOGRAM_ST,
   ERROR_BITS,
   ERROR_HISTOGRAM_LAYOUT,
   ERROR_ORDER,
   ERROR_TRUNCATED,
+  HISTOGRAM_ENCODINGS,
+  ST_COUNT_MASK,
 } from "../../layout/chunks";
 
 const CHUNK_BYTES_MAX: u32 = 1 << 27;
@@ -31,12 +35,19 @@ export function newHistogramIterator(): usize {
   return alloc(C.STATE_BYTES + H.HEADER_BYTES);
 }
 
+// @ts-ignore: decorator
+@inline
+export function isHistogramEncoding(encoding: u32): bool {
+  return encoding < 32 && ((HISTOGRAM_ENCODINGS >> encoding) & 1) != 0;
+}
+
 export function openHistogramChunk(iterator: usize, encoding: u32, at: usize, bytes: u32): void {
   store<u32>(iterator, at, C.CHUNK);
   store<u32>(iterator, bytes, C.CHUNK_BYTES);
   store<u32>(iterator, C.CHUNK_HEADER_BYTES << 3, C.BITS);
   store<u16>(iterator, 0, C.SAMPLES);
-  store<u8>(iterator, encoding == ENCODING_FLOAT_HISTOGRAM ? 1 : 0, C.IS_FLOAT);
+  store<u8>(iterator, <u8>encoding, C.ENCODING);
+  store<u8>(iterator, encoding == ENCODING_FLOAT_HISTOGRAM || encoding == ENCODING_FLOAT_HISTOGRAM_ST ? 1 : 0, C.IS_FLOAT);
 }
 
 export function histogramTime(iterator: usize): i64 {
@@ -55,15 +66,17 @@ export function nextHistogram(iterator: usize): i32 {
   length = load<u32>(iterator, C.CHUNK_BYTES);
   if (length < C.CHUNK_HEADER_BYTES || length > CHUNK_BYTES_MAX) return ERROR_TRUNCATED;
   const read = C.sampleCount(iterator);
-  if (read == <u32>bswap<u16>(load<u16>(base))) return 0;
+  const hasStarts = <u32>load<u8>(iterator, C.ENCODING) >= ENCODING_HISTOGRAM_ST;
+  if (read == (<u32>bswap<u16>(load<u16>(base)) & (hasStarts ? ST_COUNT_MASK : 0xffff))) return 0;
   bit = load<u32>(iterator, C.BITS);
   hasBadWindow = false;
   const status = read == 0 ? readFirst(iterator) : readLater(iterator);
+  if (hasStarts) skipStartTime(read);
   if (bit > length << 3) return ERROR_TRUNCATED;
   if (hasBadWindow) return ERROR_BITS;
   if (status < 0) return status;
   // The header's "reset" and "no reset" are not passed on: the chunk before this one may not be the one that they refer to.
-  const isGauge = (<u32>load<u8>(base, 2) & C.HEADER_GAUGE) == C.HEADER_GAUGE;
+  const isGauge = (<u32>load<u8>(base + (hasStarts ? 0 : 2)) & C.HEADER_GAUGE) == C.HEADER_GAUGE;
   store<u8>(C.lastRecord(iterator), <u8>(isGauge ? H.HINT_GAUGE : read == 0 ? H.HINT_UNKNOWN : H.HINT_NO_RESET), H.HINT);
   store<u32>(iterator, bit, C.BITS);
   store<u16>(iterator, <u16>(read + 1), C.SAMPLES);
@@ -93,6 +106,15 @@ function takeVarbit(isSigned: bool): i64 {
   const raw = <i64>take(width);
   // Signed ranges are (-half, half].
   return isSigned && width < 64 && raw > <i64>1 << (width - 1) ? raw - (<i64>1 << width) : raw;
+}
+
+/** The first sample's start time is a varint, and the others are varbit numbers. */
+function skipStartTime(sample: u32): void {
+  const startByte = <u32>load<u8>(base, 2);
+  const from = startByte & 127;
+  if (sample == 0) {
+    if (startByte >= 128) while (take(8) >= 128 && bit <= length << 3);
+  } else if (from != 0 && sample >= from) takeVarbit(true);
 }
 
 function takeXor(value: usize, windowAt: usize): void {

@@ -3,11 +3,14 @@
  *
  *     chunk      u16 big-endian sample count | u8 counter reset header | bit stream: layout, samples
  *
+ * Encodings 5 and 6 are only read. They have the counter reset header in the two high bits of the count, and in its place XOR2's
+ * start byte (xor2-decode.ts), which says which samples are followed by a start time.
+ *
  *     state       0  u32 chunk address               32  u64 history of the count     48  u64 window of the sum
  *                 4  u32 chunk length or capacity    40  u64 that of the zero count   56  u32 address of the record
  *                 8  u32 bits used, header included  16  i64 last time                60  u32 capacity of the record's area
  *                12  u16 samples so far              24  i64 last time delta
- *                14  u8 counter reset header   15  u8 is float
+ *                14  u8 counter reset header, or an iterator's encoding   15  u8 is float
  *
  * The record (histogram/record.ts) is the last sample in the chunk's layout. It is followed by a u64 of history per bucket: the
  * last difference in an integer chunk, the XOR window in a float chunk. A window is 0, or leading zeros << 8 | significant bits.
@@ -20,6 +23,7 @@ export const CHUNK_BYTES: usize = 4;
 export const BITS: usize = 8;
 export const SAMPLES: usize = 12;
 export const HEADER: usize = 14;
+export const ENCODING: usize = 14;
 export const IS_FLOAT: usize = 15;
 export const TIME: usize = 16;
 export const TIME_DELTA: usize = 24;

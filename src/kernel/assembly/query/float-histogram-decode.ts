@@ -28,6 +28,7 @@ import {
 import {
   histogramRecord,
   histogramTime,
+  isHistogramEncoding,
   newHistogramIterator,
   nextHistogram,
   openHistogramChunk,
@@ -35,8 +36,6 @@ import {
 import * as H from "../histogram/record";
 import { timeAt } from "./window-state";
 import {
-  ENCODING_FLOAT_HISTOGRAM,
-  ENCODING_HISTOGRAM,
   ENCODING_WINDOWS,
   TABLE_ENCODING,
   TABLE_ENTRY_BYTES,
@@ -73,8 +72,7 @@ export function decodeHistogramSamples(input: usize, chunkCount: u32, keepStale:
 }
 
 function isHistogramChunk(chunk: usize): bool {
-  const encoding = load<u32>(chunk, TABLE_ENCODING);
-  return encoding == ENCODING_HISTOGRAM || encoding == ENCODING_FLOAT_HISTOGRAM;
+  return isHistogramEncoding(load<u32>(chunk, TABLE_ENCODING));
 }
 
 function decodeChunk(input: usize, chunk: usize): i32 {

@@ -16,13 +16,12 @@ import {
   setColumnCount,
   tableBase,
 } from "../chunk/columns";
+import { isHistogramEncoding } from "../chunk/histogram-read";
 import { decodeFingerprints } from "../chunk/histogram-fingerprints";
 import { decodePacked } from "../chunk/packed-decode";
 import { decodeXor } from "../chunk/xor-decode";
 import { decodeXor2 } from "../chunk/xor2-decode";
 import {
-  ENCODING_FLOAT_HISTOGRAM,
-  ENCODING_HISTOGRAM,
   ENCODING_PACKED,
   ENCODING_RAW,
   ENCODING_WINDOWS,
@@ -101,7 +100,7 @@ function decode(input: usize, inputLength: u32, first: usize, end: usize, keepSt
     else if (encoding == ENCODING_XOR2) result = decodeXor2(input + offset, length);
     else if (encoding == ENCODING_RAW) result = decodeRaw(input + offset, length);
     else if (encoding == ENCODING_WINDOWS) result = decodeAggregates(input + offset, length);
-    else if (encoding != ENCODING_HISTOGRAM && encoding != ENCODING_FLOAT_HISTOGRAM) return ERROR_ENCODING;
+    else if (!isHistogramEncoding(encoding)) return ERROR_ENCODING;
     else if (conflicts != 0) result = decodeFingerprints(encoding, input + offset, length);
     // Left to float-histogram-decode.ts.
     else continue;
