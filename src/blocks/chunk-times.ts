@@ -62,7 +62,7 @@ export async function measureBlocks(
       unmeasured.set(ulid, "a later cleanup reads its index");
     } else {
       try {
-        const range = await readRange(bucket, file, signal);
+        const range = await readRange(bucket, file, block.maxTimeMs, signal);
         found.set(ulid, { indexId, ...(range && { range }) });
         leftBytes -= costBytes;
       } catch (error) {
@@ -96,6 +96,7 @@ export function widened<Block extends Range>(block: Block, range: Range | undefi
 async function readRange(
   bucket: Bucket,
   { key, sizeBytes }: ListedFile,
+  openEndMs: number,
   signal: AbortSignal | undefined,
 ): Promise<Range | undefined> {
   const object = objectSource(bucket, key, sizeBytes);
@@ -103,10 +104,11 @@ async function readRange(
     sizeBytes > SMALL_BYTES ? object : memorySource(key, await object.read(0, sizeBytes, signal));
   const open = { index, header: await BlockHeader.open(index, signal) };
   const refs = await selectSeries(open, [], { signal });
+  const filter = { ...ALL_TIME, repair: { openEndMs } };
   let [firstMs, lastMs] = [Infinity, -Infinity];
   for (let from = 0; from < refs.length; from += SERIES_PER_BATCH) {
     const batch = refs.subarray(from, from + SERIES_PER_BATCH);
-    const entries = await readSeriesEntries(open, batch, ALL_TIME, { signal });
+    const entries = await readSeriesEntries(open, batch, filter, { signal });
     for (const timeMs of entries.chunkMinTimesMs) firstMs = Math.min(firstMs, timeMs);
     for (const timeMs of entries.chunkMaxTimesMs) lastMs = Math.max(lastMs, timeMs);
   }

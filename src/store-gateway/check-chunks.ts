@@ -1,20 +1,13 @@
+import { OpError } from "../base/errors.ts";
 import type { Work } from "../base/work.ts";
-import { ChunkKernel } from "../kernel/host/chunk-kernel.ts";
-import { type EncodedSeriesSet, isSampleEncoding } from "../storage/encoded-series.ts";
-import { opaqueEncoding } from "../storage/opaque-chunks.ts";
+import type { EncodedSeriesSet } from "../storage/encoded-series.ts";
+import { repairChunks } from "../tsdb/block/repair-chunks.ts";
 
-const ALL_TIME = { minTimeMs: -Infinity, maxTimeMs: Infinity };
-
-let kernel: ChunkKernel | undefined;
-
-/** Decodes each chunk of samples, for damage that its checksum does not show. Throws OpError "corruption". */
-export function* checkChunks(set: EncodedSeriesSet): Work<void> {
-  const { data, chunkEncodings, chunkByteOffsets, chunkByteLengths } = set;
-  kernel ??= new ChunkKernel();
-  for (const [chunk, encoding] of chunkEncodings.entries()) {
-    if (!isSampleEncoding(encoding) || opaqueEncoding(set, chunk) !== undefined) continue;
-    const [offset, length] = [chunkByteOffsets[chunk] as number, chunkByteLengths[chunk] as number];
-    kernel.fingerprints([{ ...ALL_TIME, encoding, data, offset, length }]);
-    yield;
-  }
+/** Decodes each chunk of samples, for damage and flaws that its checksum does not show. Throws OpError "corruption". */
+export function* checkChunks(set: EncodedSeriesSet, mayRepair: boolean): Work<EncodedSeriesSet> {
+  // Tombstones may have narrowed the times of any chunk.
+  const clipped = new Uint8Array(set.chunkEncodings.length).fill(1);
+  const repaired = (yield* repairChunks({ set, clipped }, false)).set;
+  if (repaired === set || mayRepair) return repaired;
+  throw new OpError("corruption", "malformed chunk: it is empty or repeats a timestamp");
 }

@@ -69,6 +69,9 @@ interface Found<Answer> extends Omit<BlocksResponse<unknown>, "answer"> {
   readonly answers: readonly Answer[];
 }
 
+/** `mayRepair`: another program wrote the block. */
+type ReadBlock<Answer> = (block: SeriesStore, mayRepair: boolean) => Promise<Answer>;
+
 type Outcome<Answer> =
   | { readonly kind: "answer"; readonly answer: Answer; readonly ulid: string }
   | { readonly kind: "failure"; readonly failure: BlockFailure }
@@ -154,10 +157,10 @@ export class StoreGateway implements StoreGatewayClient {
     const selections = new SelectionMerge(this.#selections);
     const { onLent } = selections;
     return await this.#answer<SelectRequest, EncodedSeriesSet>(tenant, request, {
-      read: async (block, own) => {
+      read: async (block, own, mayRepair) => {
         const set = await block.select(isMerged ? { ...withEveryLabel(own), onLent } : own);
-        if (own.hints?.checksChunks) await perform(checkChunks(set), own.budget);
-        return set;
+        if (!own.hints?.checksChunks) return set;
+        return await perform(checkChunks(set, mayRepair), own.budget);
       },
       merge: (sets, own) => (isMerged ? selections.merge(sets, own) : mergeSelected(sets, own)),
     });
@@ -198,12 +201,12 @@ export class StoreGateway implements StoreGatewayClient {
     tenant: string,
     request: Request & RequestedBlocks,
     how: {
-      readonly read: (block: SeriesStore, request: Request) => Promise<Answer>;
+      readonly read: (block: SeriesStore, request: Request, mayRepair: boolean) => Promise<Answer>;
       readonly merge: (answers: readonly Answer[], request: Request) => Promise<Answer>;
     },
   ): Promise<BlocksResponse<Answer>> {
     return this.#slicer.within(tenant, request, async (own) => {
-      const read = (block: SeriesStore): Promise<Answer> => how.read(block, own);
+      const read: ReadBlock<Answer> = (block, mayRepair) => how.read(block, own, mayRepair);
       const { answers, ...found } = await this.#read(tenant, own, read);
       const startMs = this.#deps.clock.monotonicMs();
       const answer = await how.merge(answers, own);
@@ -215,7 +218,7 @@ export class StoreGateway implements StoreGatewayClient {
   async #read<Answer>(
     tenant: string,
     { blocks, versions, signal, hints }: RequestedBlocks & Pick<SelectRequest, "signal" | "hints">,
-    read: (block: SeriesStore) => Promise<Answer>,
+    read: ReadBlock<Answer>,
   ): Promise<Found<Answer>> {
     const leave = await this.#enter(tenant, signal);
     const startMs = this.#deps.clock.monotonicMs();
@@ -257,7 +260,7 @@ export class StoreGateway implements StoreGatewayClient {
     tenant: string,
     ulid: string,
     use: BlockUse,
-    read: (block: SeriesStore) => Promise<Answer>,
+    read: ReadBlock<Answer>,
   ): Promise<Outcome<Answer>> {
     // It becomes a path.
     if (!isUlid(ulid)) return { kind: "missing" };
@@ -266,7 +269,8 @@ export class StoreGateway implements StoreGatewayClient {
       const answer = await stored.use(use, (block) => {
         const external = withoutOwnLabels(block.meta.thanos?.labels ?? {});
         const { postings } = block.header;
-        return read(withExternalLabels(block, external, (name) => postings.valueCount(name) > 0));
+        const store = withExternalLabels(block, external, (name) => postings.valueCount(name) > 0);
+        return read(store, block.repair !== undefined);
       });
       return { kind: "answer", answer, ulid };
     } catch (error) {

@@ -11,6 +11,7 @@ import {
   HistogramMessageTarget,
   HistogramWalTarget,
 } from "./histogram-targets.ts";
+import { IndexTarget } from "./index-target.ts";
 import { IntakeTarget } from "./intake-target.ts";
 import { IntakeV2Target } from "./intake-v2-target.ts";
 import { Lz4Target } from "./lz4-target.ts";
@@ -34,9 +35,10 @@ const TARGETS: Readonly<Record<string, new (seed: number) => FuzzTarget>> = {
   "histogram-message": HistogramMessageTarget,
   "histogram-wal": HistogramWalTarget,
   "exemplars-metadata": ExemplarMetadataTarget,
+  index: IndexTarget,
   template: TemplateTarget,
 };
-const SLOW = ["gossip", "otlp", "histogram-wal", "template"];
+const SLOW = ["gossip", "otlp", "histogram-wal", "template", "index"];
 
 const { values } = parseArgs({
   options: {

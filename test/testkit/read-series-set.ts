@@ -1,4 +1,8 @@
-import { CHUNK_ENCODING, type EncodedSeriesSet } from "../../src/storage/encoded-series.ts";
+import {
+  CHUNK_ENCODING,
+  type EncodedSeriesSet,
+  isHistogramEncoding,
+} from "../../src/storage/encoded-series.ts";
 import { decodeWholeChunk } from "../../src/tsdb/block/sample-counts.ts";
 import { samplesOfChunk } from "./mixed-series.ts";
 import { bitsOf, decodeXor, STALE_NAN_BITS } from "./xor.ts";
@@ -56,7 +60,7 @@ function readChunk(
     const bits = bitsOf(values);
     return Array.from(values, (value, i) => [times[i] as number, value, bits[i]]);
   }
-  if (encoding === CHUNK_ENCODING.histogram || encoding === CHUNK_ENCODING.floatHistogram) {
+  if (isHistogramEncoding(encoding)) {
     return samplesOfChunk(encoding, bytes).map(([timeMs, value]) => [
       timeMs,
       typeof value === "number" ? value : value.sum,

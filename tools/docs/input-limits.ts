@@ -39,6 +39,7 @@ import { QUERIES_MAX, TEXT_LENGTH_MAX } from "../../src/ruler/template/budget.ts
 import { TEST_EVALUATIONS_MAX, TEST_TIMES_MAX } from "../../src/ruler/unit-test/run-test.ts";
 import { SAMPLES_MAX as TEST_SAMPLES_MAX } from "../../src/ruler/unit-test/test-storage.ts";
 import { META_MAX_BYTES } from "../../src/tsdb/block/block-meta-json.ts";
+import { REBUILT_BYTES_MAX } from "../../src/tsdb/block/offset-tables.ts";
 import { PARTS_MAX, VALUE_DEPTH_MAX } from "../../src/wire/otlp/attributes.ts";
 import { DEPTH_MAX as JSON_DEPTH_MAX } from "../../src/wire/otlp/json.ts";
 import { ITEM_BYTES_MAX } from "../../src/wire/otlp/request.ts";
@@ -233,6 +234,11 @@ const RULES_AND_TOOLS: readonly Row[] = [
     "A response to `tool import`",
     `${size(SPOOL_BYTES_MAX)} as chunks, with frames of ${size(FRAME_BYTES_MAX)} or lines of ${size(LINE_BYTES_MAX)}; unless streamed, ${size(COMPRESSED_BYTES_MAX)}, and ${size(UNCOMPRESSED_BYTES_MAX)} decompressed`,
     "The request is divided",
+  ),
+  fixed(
+    "Label pairs in an index of version 1 or 4",
+    size(REBUILT_BYTES_MAX),
+    "The block cannot be read",
   ),
   fixed("A file that a command's flag names", size(NAMED_FILE_BYTES_MAX), "The command fails"),
 ];

@@ -7,7 +7,7 @@ import type { BatchCheck } from "../../tsdb/block/block-digest.ts";
 import type { Texts } from "../../tsdb/block/block-header.ts";
 import type { BlockMeta } from "../../tsdb/block/block-meta.ts";
 import { hashBytes } from "../../tsdb/block/hash.ts";
-import { PostingsCheck } from "../../tsdb/block/postings-check.ts";
+import { checkForeignPostings, PostingsCheck } from "../../tsdb/block/postings-check.ts";
 import { compareSeries, type SeriesPlace } from "../merge/series-cursor.ts";
 
 /** Reads all of a block: checksums, structure and postings. Throws a CorruptionError that says what is wrong. */
@@ -16,6 +16,7 @@ export async function verifyOpenBlock(
   name: string,
   signal?: AbortSignal,
 ): Promise<void> {
+  if (block.repair !== undefined) return await verifyForeignBlock(block, name, signal);
   // A stored block's time range is widened to cover its chunks.
   const meta = { ...block.meta, minTimeMs: -Infinity, maxTimeMs: Infinity };
   const structure = new StructureCheck(meta, name);
@@ -24,13 +25,35 @@ export async function verifyOpenBlock(
   for await (const { set, refs } of block.withoutTombstones().scan(numbers)) {
     signal?.throwIfAborted();
     structure.add(set);
-    postings.addSeries(set, refs, hashes);
+    postings.addHashed(set, refs, hashes);
     freeBytes([set.data]);
   }
   // Other programs may leave out the counts, and queries do not need them.
   const { numSeries, numChunks } = meta.stats;
   if (numSeries > 0 && numChunks > 0) structure.finish();
   await postings.finish();
+}
+
+/** A flaw that reading repairs is no corruption. */
+async function verifyForeignBlock(
+  block: Block,
+  name: string,
+  signal: AbortSignal | undefined,
+): Promise<void> {
+  const { numbers } = await withoutTexts(block, name, signal);
+  for await (const { set } of block.withoutTombstones().scan(numbers)) {
+    signal?.throwIfAborted();
+    freeBytes([set.data]);
+  }
+  const found = await checkForeignPostings(block, signal);
+  const { stats, compaction } = block.meta;
+  // The sources of a merged block may be deleted on its word.
+  const isShort = found.numSeries < stats.numSeries || found.numChunks < stats.numChunks;
+  if (compaction.level === 1 || !isShort) return;
+  throw new CorruptionError(
+    `invalid block: ${found.numSeries} series and ${found.numChunks} chunks, not ${stats.numSeries} and ${stats.numChunks}`,
+    { file: name, offsetBytes: 0 },
+  );
 }
 
 /** The texts may be larger than the memory. The numbers of their symbols, in four bytes each, have the same order. */

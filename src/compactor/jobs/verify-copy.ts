@@ -30,7 +30,7 @@ export async function verifyCopies(
   try {
     const copies: StoredSeries[] = [];
     for (const directory of directories) {
-      const local = await openLocalBlock(files, directory, { symbolBytesMax }).catch(
+      const local = await openLocalBlock(files, directory, { symbolBytesMax, repair: false }).catch(
         (error: unknown) => {
           throw asFailure(directory, error);
         },

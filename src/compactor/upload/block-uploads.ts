@@ -376,8 +376,17 @@ export class BlockUploads {
       }
       const decodesChunks = limits.forTenant(id.tenant).compactorBlockUploadVerifyChunks;
       const answer = await compactionWorkers.run({ verify: folder, decodesChunks }, signal);
-      if (answer.ok) return answer.blocks[0] as BlockMeta;
-      throw invalidUpload(`error validating block: ${answer.message.replaceAll(folder, id.ulid)}`);
+      if (!answer.ok) {
+        const message = answer.message.replaceAll(folder, id.ulid);
+        // The API cannot report a partial success, and the client may delete its copy.
+        const cure = message.includes(", in series ")
+          ? "; muninn tool import takes the other series"
+          : "";
+        throw invalidUpload(`error validating block: ${message}${cure}`);
+      }
+      const verified = answer.blocks[0] as BlockMeta;
+      checkLimits(verified, limits.forTenant(id.tenant), this.#deps.clock.nowMs());
+      return verified;
     });
   }
 

@@ -1,18 +1,15 @@
 /** Reads all of a block that another program wrote. Runs in a thread of the compactor. */
+import { maxOf, minOf } from "../../base/arrays.ts";
 import { CorruptionError } from "../../base/errors.ts";
 import type { FileSystem } from "../../base/file-system.ts";
 import { SHARD_LABEL, shardNamed } from "../../blocks/own-labels.ts";
-import {
-  CHUNK_ENCODING,
-  type EncodedSeriesSet,
-  isSampleEncoding,
-} from "../../storage/encoded-series.ts";
+import { CHUNK_ENCODING, type EncodedSeriesSet } from "../../storage/encoded-series.ts";
 import { type SeriesShard, shardOfSeries } from "../../storage/series-shard.ts";
 import type { BlockMeta } from "../../tsdb/block/block-meta.ts";
 import { openLocalBlock } from "../../tsdb/block/local-block.ts";
-import { PostingsCheck } from "../../tsdb/block/postings-check.ts";
-import { decodeWholeChunk, representedSamples } from "../../tsdb/block/sample-counts.ts";
-import { StructureCheck } from "../jobs/verify-block.ts";
+import { ChunkMerger } from "../../tsdb/block/merge-chunks.ts";
+import { checkForeignPostings } from "../../tsdb/block/postings-check.ts";
+import { representedSamples } from "../../tsdb/block/sample-counts.ts";
 
 export interface VerifyTask {
   readonly verify: string;
@@ -31,74 +28,53 @@ const OWN_ENCODINGS: ReadonlySet<number> = new Set([
   CHUNK_ENCODING.aggregates,
 ]);
 
-/** Resolves with its meta.json, with the counts that were found: other programs may leave them out. */
+/**
+ * Resolves with its meta.json, with the counts that were found and a time range that covers its chunks. The block is stored as it
+ * was sent, so only flaws that queries repair are accepted.
+ */
 export async function verifyUpload(files: FileSystem, task: VerifyTask): Promise<BlockMeta> {
-  const local = await openLocalBlock(files, task.verify, { symbolBytesMax: task.symbolBytesMax });
+  const local = await openLocalBlock(files, task.verify, {
+    symbolBytesMax: task.symbolBytesMax,
+    repair: { skipsChunks: !task.decodesChunks, keepsChunkTimes: true },
+  });
   try {
     const block = local.block.withoutTombstones();
     const shard = shardNamed(block.meta.thanos?.labels[SHARD_LABEL] ?? "");
-    const structure = new StructureCheck(block.meta, task.verify);
-    const postings = new PostingsCheck(block);
+    const merger = new ChunkMerger();
     const stats = { numSamples: 0, numSeries: 0, numChunks: 0 };
-    const check = (problem: string | undefined): void => {
-      if (problem === undefined) return;
-      throw new CorruptionError(`invalid block: ${problem}`, {
-        file: task.verify,
-        offsetBytes: 0,
-      });
-    };
-    for await (const { set, refs } of block.scan()) {
-      postings.addSeries(set, refs);
+    let { minTimeMs, maxTimeMs } = block.meta;
+    for await (const { set } of block.scan()) {
       if (task.isStored) continue;
-      structure.add(set);
-      for (let series = 0; series < set.seriesCount; series++)
-        check(seriesProblem(set, series, shard));
-      const chunkCount = set.chunkOffsets[set.seriesCount] as number;
-      for (let chunk = 0; chunk < chunkCount; chunk++) {
-        check(chunkProblem(set, chunk, task.decodesChunks));
-        stats.numSamples += representedSamples(set, chunk);
+      const problem = problemOf(set, shard);
+      if (problem !== undefined) {
+        const where = { file: task.verify, offsetBytes: 0 };
+        throw new CorruptionError(`invalid block: ${problem}`, where);
       }
+      const distinct = merger.merge(set);
+      for (let chunk = 0; chunk < distinct.chunkEncodings.length; chunk++) {
+        stats.numSamples += representedSamples(distinct, chunk);
+      }
+      minTimeMs = Math.min(minTimeMs, minOf(set.chunkMinTimesMs));
+      maxTimeMs = Math.max(maxTimeMs, maxOf(set.chunkMaxTimesMs) + 1);
       stats.numSeries += set.seriesCount;
-      stats.numChunks += chunkCount;
+      stats.numChunks += set.chunkEncodings.length;
     }
-    await postings.finish();
-    return task.isStored ? block.meta : { ...block.meta, stats };
+    await checkForeignPostings(block);
+    return task.isStored ? block.meta : { ...block.meta, minTimeMs, maxTimeMs, stats };
   } finally {
     await local.close();
   }
 }
 
-function seriesProblem(
-  set: EncodedSeriesSet,
-  series: number,
-  shard: SeriesShard | undefined,
-): string | undefined {
-  const { labels, labelOffsets } = set;
-  // Symbols are numbered in byte order.
-  for (
-    let i = (labelOffsets[series] as number) + 1;
-    i < (labelOffsets[series + 1] as number);
-    i++
-  ) {
-    if ((labels[2 * i] as number) <= (labels[2 * i - 2] as number)) {
-      return "the labels of a series are out of order or repeated";
+function problemOf(set: EncodedSeriesSet, shard: SeriesShard | undefined): string | undefined {
+  const encoding = set.chunkEncodings.find((one) => OWN_ENCODINGS.has(one));
+  if (encoding !== undefined) return `a chunk has the encoding ${encoding}`;
+  if (minOf(set.chunkMinTimesMs) < 0) return "a chunk begins before 1970";
+  for (let series = 0; shard !== undefined && series < set.seriesCount; series++) {
+    // A sharded query would not look for it in this block.
+    if (shardOfSeries(set, series, shard.count) !== shard.index) {
+      return `a series does not belong to the shard that ${SHARD_LABEL} names`;
     }
   }
-  // A sharded query would not look for it in this block.
-  if (shard !== undefined && shardOfSeries(set, series, shard.count) !== shard.index) {
-    return `a series does not belong to the shard that ${SHARD_LABEL} names`;
-  }
   return undefined;
-}
-
-function chunkProblem(set: EncodedSeriesSet, chunk: number, decodes: boolean): string | undefined {
-  const encoding = set.chunkEncodings[chunk] as number;
-  if (OWN_ENCODINGS.has(encoding)) return `a chunk has the encoding ${encoding}`;
-  if (!decodes || !isSampleEncoding(encoding)) return undefined;
-  const { times } = decodeWholeChunk(set, chunk);
-  if (times[0] !== set.chunkMinTimesMs[chunk] || times.at(-1) !== set.chunkMaxTimesMs[chunk]) {
-    return "the samples of a chunk do not have the time range that the index gives it";
-  }
-  const isRepeated = times.some((time, i) => time === times[i - 1]);
-  return isRepeated ? "a chunk has two samples with one timestamp" : undefined;
 }

@@ -106,7 +106,7 @@ async function digestBlock(
   directory: string,
   { check, samplesOf = representedSamples, symbolBytesMax }: VerifyOptions,
 ): Promise<BlockDigest> {
-  const local = await openLocalBlock(files, directory, { symbolBytesMax });
+  const local = await openLocalBlock(files, directory, { symbolBytesMax, repair: false });
   try {
     const digest = new BlockDigest();
     const postings = new PostingsCheck(local.block);

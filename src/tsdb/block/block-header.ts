@@ -2,9 +2,10 @@ import { Buffer } from "node:buffer";
 import type { ByteSource } from "../../base/byte-source.ts";
 import { copyText } from "../../base/text-column.ts";
 import { inSteps, perform, type Work } from "../../base/work.ts";
-import { INDEX_MAGIC, INDEX_VERSION } from "./block-files.ts";
+import { INDEX_MAGIC, SERIES_ALIGNMENT } from "./block-files.ts";
 import { HashedSeriesCache } from "./hashed-series.ts";
 import { type IndexToc, readToc } from "./index-toc.ts";
+import { openOffsetTable } from "./offset-tables.ts";
 import { PostingsTable } from "./postings-table.ts";
 import { type ReadContext, readRanges } from "./read-ranges.ts";
 import { SectionReader } from "./section-reader.ts";
@@ -18,6 +19,7 @@ const GAP_BYTES_MAX = 32 * 1024;
 /** A scan looks up thousands of symbols at once, and holds the gaps too. */
 const EXACT_GAP_BYTES_MAX = 1024;
 const BATCH_BYTES = 256 * 1024;
+const VERSION_MAX = 4;
 
 /**
  * What has to be known of an index before anything can be looked up in it: where its sections are, its symbols, and which postings each
@@ -28,7 +30,12 @@ const BATCH_BYTES = 256 * 1024;
  */
 export class BlockHeader {
   readonly toc: IndexToc;
+  readonly version: number;
+  /** A series' ref times this is its place in the file. */
+  readonly refBytes: number;
   readonly symbolCount: number;
+  /** That of the empty text, or -1. */
+  readonly emptySymbol: number;
   readonly postings: PostingsTable;
   readonly hashedSeries = new HashedSeriesCache();
   /** It knows the place of every symbol, so a scan reads texts batch by batch instead of holding all. */
@@ -43,6 +50,8 @@ export class BlockHeader {
   private constructor(parts: {
     source: ByteSource;
     toc: IndexToc;
+    version: number;
+    emptySymbol: number;
     symbolCount: number;
     sampled: number;
     symbolPlaces: Float64Array;
@@ -52,6 +61,9 @@ export class BlockHeader {
     this.#sampled = parts.sampled;
     this.hasExactPlaces = parts.sampled === 1;
     this.toc = parts.toc;
+    this.version = parts.version;
+    this.refBytes = parts.version === 1 ? 1 : SERIES_ALIGNMENT;
+    this.emptySymbol = parts.emptySymbol;
     this.symbolCount = parts.symbolCount;
     this.#symbolPlaces = parts.symbolPlaces;
     this.postings = parts.postings;
@@ -67,17 +79,23 @@ export class BlockHeader {
     const magic = new SectionReader(await index.read(0, 5, signal), index.name, 0);
     if (magic.uint32() !== INDEX_MAGIC) magic.fail("this is not the index of a block", 0);
     const version = magic.byte();
-    if (version !== INDEX_VERSION) {
-      magic.fail(`index version ${version} is not supported, only ${INDEX_VERSION} is`, 4);
+    if (version < 1 || version > VERSION_MAX) {
+      magic.fail(`index version ${version} is not supported, only 1 to ${VERSION_MAX} are`, 4);
     }
-    const sampled = toc.series - toc.symbols > symbolBytesMax ? 1 : SYMBOLS_SAMPLED;
+    // Version 1 refers to a symbol by its place.
+    const isExact = version === 1 || toc.series - toc.symbols > symbolBytesMax;
+    const sampled = isExact ? 1 : SYMBOLS_SAMPLED;
+    // Version 4 has 8 bytes for the length. If the high half is used, the checksum fails.
+    const sectionAt = toc.symbols + (version === 4 ? 4 : 0);
+    let emptySymbol = -1;
     const places: number[] = [];
     let symbol = 0;
     const section = await scanSection(
       index,
-      { sectionAt: toc.symbols, endMax: toc.series, what: "the symbols" },
+      { sectionAt, endMax: toc.series, what: "the symbols" },
       (piece, at, pieceAt) => {
         const end = textEnd(piece, at);
+        if (symbol === 0 && piece[at] === 0) emptySymbol = 0;
         if (end >= 0 && symbol++ % sampled === 0) places.push(pieceAt + at);
         return end;
       },
@@ -87,15 +105,33 @@ export class BlockHeader {
     return new BlockHeader({
       source: index,
       toc,
+      version,
+      emptySymbol,
       symbolCount: section.count,
       sampled,
       symbolPlaces: Float64Array.from(places),
-      postings: await PostingsTable.open(index, toc, signal),
+      postings: await PostingsTable.open(
+        await openOffsetTable(index, toc, version, signal),
+        toc,
+        signal,
+      ),
     });
   }
 
   get memoryBytes(): number {
     return this.#symbolPlaces.byteLength + this.postings.memoryBytes;
+  }
+
+  /** The symbol that a series entry means by this number, if there is one. */
+  symbolAt(stored: number): number | undefined {
+    if (this.version !== 1) return stored < this.symbolCount ? stored : undefined;
+    let [low, high] = [0, this.symbolCount];
+    while (low < high) {
+      const middle = (low + high) >>> 1;
+      if ((this.#symbolPlaces[middle] as number) < stored) low = middle + 1;
+      else high = middle;
+    }
+    return low < this.symbolCount && this.#symbolPlaces[low] === stored ? low : undefined;
   }
 
   /** Texts of `symbols`, which ascend, one behind the other. */

@@ -98,4 +98,9 @@ export interface BlockFile {
   readonly sizeBytes?: number;
 }
 
+/** Neither a compactor nor an ingester of Muninn has signed it. */
+export function isForeign({ origin, compaction }: BlockMeta): boolean {
+  return origin === undefined && !compaction.hints?.some((hint) => hint.startsWith("muninn:"));
+}
+
 export const RESOLUTIONS_MS = { raw: 0, fiveMinutes: 300_000, hour: 3_600_000 } as const;

@@ -1,7 +1,7 @@
 import type { ByteSource } from "../../base/byte-source.ts";
 import { STRING_BYTES } from "../../base/text-column.ts";
 import type { TimeRange } from "../../base/time-range.ts";
-import { perform } from "../../base/work.ts";
+import { finish, perform } from "../../base/work.ts";
 import { compileSetsInSteps, type PatternCache } from "../../model/compiled-matcher.ts";
 import { MatcherTests } from "../../model/matcher-tests.ts";
 import type { Matcher } from "../../model/matchers.ts";
@@ -18,14 +18,16 @@ import { QUERY_SHARDS_MAX, shardOfSeries } from "../../storage/series-shard.ts";
 import { queryWindows } from "../downsample/query-windows.ts";
 import { overlap } from "../head/postings.ts";
 import { RefSet } from "../head/ref-set.ts";
-import { BYTES_PER_BATCH, chunksPerBatch, seriesWithin, seriesWithinTexts } from "./batch-size.ts";
 import { BlockHeader, type Texts } from "./block-header.ts";
-import type { BlockMeta } from "./block-meta.ts";
+import { type BlockMeta, isForeign } from "./block-meta.ts";
+import { type Repair, type ScanBatch, SERIES_PER_BATCH, scanBlock } from "./block-scan.ts";
 import { type HashedSeries, refsOfShard } from "./hashed-series.ts";
 import { daysOfCopy, isLossless, windowMsOf } from "./lossless.ts";
 import { ChunkMerger } from "./merge-chunks.ts";
 import { readChunks } from "./read-chunks.ts";
 import type { ReadContext } from "./read-ranges.ts";
+import { repairChunks } from "./repair-chunks.ts";
+import { inOrder } from "./repair-entries.ts";
 import { PostingsRanges, readPostings, refEndOf, selectSeries } from "./select-series.ts";
 import { copyOfSet, type Selection, type SelectionCache } from "./selection-cache.ts";
 import { type EntryFilter, readSeriesEntries, type SeriesEntries } from "./series-entries.ts";
@@ -51,12 +53,11 @@ export interface BlockOptions {
   readonly signal?: AbortSignal;
   /** If its symbols take more, a scan leaves them on the disk, which costs a read for each. */
   readonly symbolBytesMax?: number | undefined;
+  /** False: a flaw is corruption, as in a block that this program has just written. Absent: by who wrote it. */
+  readonly repair?: Repair | false;
 }
 
 const ALL_TIME = { minTimeMs: Number.NEGATIVE_INFINITY, maxTimeMs: Number.POSITIVE_INFINITY };
-const SERIES_PER_BATCH = 4096;
-/** Each symbol that is looked up holds tens of kilobytes of its neighbours until the batch is read. */
-const SERIES_PER_SYMBOL_LOOKUP = 128;
 /** Of downsampled data, for whoever does not say what is needed. */
 const MEAN = ["count", "sum"] as const;
 /** What an entry of a series takes in an index, about. */
@@ -71,7 +72,11 @@ export class Block implements SeriesSource {
   readonly header: BlockHeader;
   readonly index: ByteSource;
   readonly segments: readonly ByteSource[];
+  /** Undefined: flaws are not repaired. */
+  readonly repair: Repair | undefined;
   readonly #tombstones: Tombstones | undefined;
+  /** A scan has found nothing to repair, so the next ones need not look. */
+  isFlawless = false;
   #without: readonly TimeRange[] | undefined;
   readonly #patterns: PatternCache | undefined;
   readonly #selections: SelectionCache | undefined;
@@ -79,9 +84,9 @@ export class Block implements SeriesSource {
   private constructor(
     files: BlockFiles,
     header: BlockHeader,
-    patterns: PatternCache | undefined,
-    selections?: SelectionCache,
+    { patterns, selections, repair = isForeign(files.meta) && {} }: BlockOptions,
   ) {
+    this.repair = repair || undefined;
     this.meta = files.meta;
     this.index = files.index;
     this.header = header;
@@ -95,13 +100,17 @@ export class Block implements SeriesSource {
     const header =
       options.header ??
       (await BlockHeader.open(files.index, options.signal, options.symbolBytesMax));
-    return new Block(files, header, options.patterns, options.selections);
+    return new Block(files, header, options);
   }
 
   /** The block as its index and meta.json describe it. */
   withoutTombstones(): Block {
     const { meta, index, segments } = this;
-    return new Block({ meta, index, segments }, this.header, this.#patterns);
+    return new Block({ meta, index, segments }, this.header, this.#viewOptions);
+  }
+
+  get #viewOptions(): BlockOptions {
+    return { ...(this.#patterns && { patterns: this.#patterns }), repair: this.repair ?? false };
   }
 
   /** The block as if tombstones covered these times in every series. Chunks within them are not read. */
@@ -109,7 +118,7 @@ export class Block implements SeriesSource {
     if (ranges.length === 0) return this;
     const { meta, index, segments } = this;
     const files = { meta, index, segments, tombstones: this.#tombstones };
-    const block = new Block(files, this.header, this.#patterns);
+    const block = new Block(files, this.header, this.#viewOptions);
     block.#without = joinedRanges(ranges.concat(this.#without ?? []));
     return block;
   }
@@ -181,7 +190,7 @@ export class Block implements SeriesSource {
       shard === undefined
         ? found
         : refsOfShard(await this.header.hashedSeries.of(found, () => this.#hashed(found)), shard);
-    const entries = await this.#entries(
+    const entries = await this.#distinctEntries(
       refs,
       { ...range, labelsWanted },
       context,
@@ -234,7 +243,7 @@ export class Block implements SeriesSource {
       }
       let sizeBytes = 0;
       places.forEach(({ value }, i) => {
-        if (isUsed[i] === 0) return;
+        if (isUsed[i] === 0 || value === "") return;
         values.push(value);
         sizeBytes += STRING_BYTES + value.length;
       });
@@ -250,7 +259,7 @@ export class Block implements SeriesSource {
     const refs = await this.#selectRefs(request.matcherSets, context);
     // Entries are in the order of labels.
     const wanted = { minTimeMs: request.minTimeMs, maxTimeMs: request.maxTimeMs, limit };
-    const entries = await this.#entries(refs, wanted, context, ({ series }) => {
+    const entries = await this.#distinctEntries(refs, wanted, context, ({ series }) => {
       checkSelectLimits({ series }, { seriesMax, chunksMax: 0, chunkBytesMax: 0 });
       return true;
     });
@@ -261,9 +270,10 @@ export class Block implements SeriesSource {
     return this.header.textBatches();
   }
 
-  /** Deleted samples are not in them. */
+  /** Deleted samples are not in them, and chunks of samples do not overlap. */
   async *batches(): AsyncGenerator<EncodedSeriesSet> {
-    const merger = (this.#tombstones ?? this.#without) && new ChunkMerger();
+    const mayOverlap = windowMsOf(this.meta) === 0 ? this.repair : undefined;
+    const merger = (this.#tombstones ?? this.#without ?? mayOverlap) && new ChunkMerger();
     for await (const { set, clipped } of this.scan()) {
       yield merger?.merge(set, { clipped }) ?? set;
     }
@@ -277,40 +287,30 @@ export class Block implements SeriesSource {
     symbols: "shared" | "per-batch" | Texts = "shared",
     only?: { readonly refs: Uint32Array; readonly range: TimeRange },
     batchShare = 1,
-  ): AsyncGenerator<ClippedSet & { readonly refs: Uint32Array }> {
-    const { hasExactPlaces } = this.header;
+  ): AsyncGenerator<ScanBatch> {
+    const { meta, index, header } = this;
+    const repair = this.isFlawless ? undefined : this.repair;
     let texts = typeof symbols === "string" ? undefined : symbols;
-    if (symbols === "shared" && !hasExactPlaces) texts = await this.header.allTexts();
+    if (symbols === "shared" && !header.hasExactPlaces) texts = await header.allTexts();
     const refs = only?.refs ?? (await selectSeries(this, []));
-    const { minTimeMs, maxTimeMs } = only?.range ?? ALL_TIME;
-    const { numChunks, numSeries } = this.meta.stats;
-    // Others may not say how many there are.
-    const chunksPerSeries = Math.max(1, numChunks / Math.max(1, numSeries));
-    const seriesMax = texts || hasExactPlaces ? SERIES_PER_BATCH : SERIES_PER_SYMBOL_LOOKUP;
-    const batchSize = Math.ceil(
-      batchShare * Math.min(seriesMax, chunksPerBatch(this.meta) / chunksPerSeries),
+    const decodes = repair !== undefined && !repair.skipsChunks && windowMsOf(meta) === 0;
+    // Tombstones have been applied by the times in the index.
+    const mayWiden = !repair?.keepsChunkTimes && !this.#tombstones && !this.#without;
+    const seen = { isIntact: true };
+    const isWhole = yield* scanBlock(
+      {
+        ...{ meta, index, header, repair },
+        entries: (some, { minTimeMs, maxTimeMs }) => this.#entries(some, { minTimeMs, maxTimeMs }),
+        withChunks: async (entries, labels) => {
+          const batch = await this.#withChunks(entries, labels);
+          const repaired = decodes ? finish(repairChunks(batch, mayWiden)) : batch;
+          seen.isIntact &&= repaired === batch;
+          return repaired;
+        },
+      },
+      { refs, range: only?.range ?? ALL_TIME, texts, batchShare },
     );
-    for (let from = 0, size = batchSize; from < refs.length;) {
-      let slice = refs.subarray(from, from + size);
-      let entries = await this.#entries(slice, { minTimeMs, maxTimeMs });
-      const bytesMax = batchShare * BYTES_PER_BATCH;
-      const byTexts = hasExactPlaces ? seriesWithinTexts(entries, this.header, bytesMax / 8) : size;
-      const firstLeftOut = entries.refs[Math.min(byTexts, seriesWithin(entries, bytesMax))];
-      if (firstLeftOut !== undefined) {
-        slice = slice.subarray(0, slice.indexOf(firstLeftOut));
-        entries = await this.#entries(slice, { minTimeMs, maxTimeMs });
-      }
-      from += slice.length;
-      size = Math.min(batchSize, 2 * slice.length);
-      const { labels, labelOffsets } = entries;
-      const batch = await this.#withChunks(
-        entries,
-        texts === undefined
-          ? await readLabelTexts(this.header, entries)
-          : { symbolBytes: texts.bytes, symbolOffsets: texts.offsets, labels, labelOffsets },
-      );
-      yield { ...batch, refs: entries.refs };
-    }
+    if (only === undefined) this.isFlawless = isWhole && seen.isIntact;
   }
 
   async #withChunks(
@@ -348,12 +348,27 @@ export class Block implements SeriesSource {
       maxTimeMs,
       limit,
       labelsWanted,
+      repair: this.repair && { openEndMs: this.meta.maxTimeMs },
       tombstones: this.#tombstones,
       without: this.#without,
       resolutionMs: windowMsOf(this.meta),
       ...(goOn && { goOn }),
     };
     return await readSeriesEntries(this, refs, filter, context);
+  }
+
+  /** As `#entries`, but series whose repaired labels are equal become one. */
+  async #distinctEntries(
+    refs: Uint32Array,
+    filter: Omit<EntryFilter, "tombstones" | "goOn">,
+    context: ReadContext,
+    goOn: EntryFilter["goOn"],
+  ): Promise<SeriesEntries> {
+    const entries = await this.#entries(refs, filter, context, goOn);
+    if (!entries.hasRepairedLabels) return entries;
+    if (filter.labelsWanted === undefined) return inOrder(entries);
+    const whole = await this.#entries(refs, { ...filter, labelsWanted: undefined }, context, goOn);
+    return { ...inOrder(whole), hasUnknownNames: true };
   }
 
   /** Values that the series have, found in the series themselves. */

@@ -5,10 +5,40 @@ import { numberEnd } from "./postings-table.ts";
 import { readParts } from "./read-ranges.ts";
 import { SectionReader } from "./section-reader.ts";
 import { scanSection, textEnd } from "./section-scan.ts";
-import type { OpenIndex } from "./select-series.ts";
+import { type OpenIndex, selectSeries } from "./select-series.ts";
+import { readSeriesEntries } from "./series-entries.ts";
 
 const EMPTY_TEXT = hashBytes(new Uint8Array(0), 0, 0);
 const READ_BYTES_MAX = 2 ** 20;
+const SERIES_PER_BATCH = 1024;
+
+/**
+ * The whole check for a block of another program, whose scan joins and drops series. Resolves with the number of series and chunks
+ * in the index.
+ */
+export async function checkForeignPostings(
+  block: OpenIndex,
+  signal?: AbortSignal,
+): Promise<{ readonly numSeries: number; readonly numChunks: number }> {
+  const hashes = new Int32Array(block.header.symbolCount);
+  let symbol = 0;
+  for await (const texts of block.header.textBatches()) {
+    for (const text of texts) hashes[symbol++] = hashBytes(text, 0, text.length);
+  }
+  const check = new PostingsCheck(block, "repaired");
+  const refs = await selectSeries(block, [], { signal });
+  const all = { minTimeMs: -Infinity, maxTimeMs: Infinity };
+  const filter = { ...all, repair: { openEndMs: -Infinity }, keepsEmpty: true };
+  let numChunks = 0;
+  for (let from = 0; from < refs.length; from += SERIES_PER_BATCH) {
+    const batch = refs.subarray(from, from + SERIES_PER_BATCH);
+    const entries = await readSeriesEntries(block, batch, filter, { signal });
+    check.addHashed(entries, entries.refs, hashes);
+    numChunks += entries.chunkRefs.length;
+  }
+  await check.finish();
+  return { numSeries: refs.length, numChunks };
+}
 
 /**
  * Checks that an index's postings agree with its series entries. Both are sets of (name, value, series ref): the hash of each
@@ -19,13 +49,24 @@ export class PostingsCheck {
   #symbols: { readonly offsets: Uint32Array; readonly hashes: Int32Array } | undefined;
   readonly #balance = new Int32Array(3);
 
-  constructor(block: OpenIndex) {
+  /** The series have lost their repeated labels and empty values, and the postings have not. */
+  readonly #isRepaired: boolean;
+
+  constructor(block: OpenIndex, labels: "stored" | "repaired" = "stored") {
+    this.#isRepaired = labels === "repaired";
     this.#block = block;
   }
 
-  /** `hashes`: `hashBytes` of each symbol's text, if the set has other texts in their place. */
-  addSeries(set: SeriesLabels, refs: Uint32Array, hashes = this.#hashesOf(set)): void {
-    const { labels, labelOffsets } = set;
+  addSeries(set: SeriesLabels, refs: Uint32Array): void {
+    this.addHashed(set, refs, this.#hashesOf(set));
+  }
+
+  /** `hashes`: `hashBytes` of each symbol's text. */
+  addHashed(
+    { labels, labelOffsets }: Pick<SeriesLabels, "labels" | "labelOffsets">,
+    refs: Uint32Array,
+    hashes: Int32Array,
+  ): void {
     for (let series = 0; series < refs.length; series++) {
       const ref = refs[series] as number;
       // The empty pair lists all series.
@@ -47,7 +88,7 @@ export class PostingsCheck {
   /** Call once, after all series. Throws a CorruptionError if they disagree. */
   async finish(): Promise<void> {
     const { index, header } = this.#block;
-    const { pairs, offsets, count } = await readOffsetTable(this.#block);
+    const { pairs, offsets, count, valueless } = await readOffsetTable(this.#block);
     const ranges = { begins: offsets, ends: offsets.subarray(1), count };
     await readParts(
       index,
@@ -55,6 +96,7 @@ export class PostingsCheck {
       ({ bytes, begin, from, to }) => {
         const reader = new SectionReader(bytes, index.name, begin);
         for (let i = from; i < to; i++) {
+          if (this.#isRepaired && valueless.has(offsets[i] as number)) continue;
           reader.at = (offsets[i] as number) - begin;
           this.#subtractList(reader, pairs[i] as number);
         }
@@ -76,6 +118,7 @@ export class PostingsCheck {
     let last = -1;
     for (let i = 0; i < count; i++) {
       const ref = reader.uint32();
+      if (ref === last && this.#isRepaired) continue;
       if (ref <= last) reader.fail("postings do not ascend");
       last = ref;
       this.#count(pair, ref, -1);
@@ -92,15 +135,17 @@ export class PostingsCheck {
   }
 }
 
-/** The hash of each label pair and the offset of its postings, with one more offset for the end. */
-async function readOffsetTable({ index, header: { toc } }: OpenIndex) {
+/** The hash of each label pair and the offset of its postings, in the order of the file, with one more offset for the end. */
+async function readOffsetTable({ header: { toc, postings } }: OpenIndex) {
+  const { source: index, sectionAt, endMax, moved } = postings.stored;
+  const valueless = new Set<number>();
   let pairs = new Uint32Array(1024);
   let offsets = new Float64Array(1024);
   let count = 0;
   let last: readonly [name: Uint8Array, value: Uint8Array] | undefined;
   await scanSection(
     index,
-    { sectionAt: toc.postingsOffsets, endMax: toc.toc, what: "the postings offset table" },
+    { sectionAt, endMax, what: "the postings offset table" },
     (piece, at, pieceAt) => {
       const nameEnd = textEnd(piece, at + 1);
       const valueEnd = nameEnd < 0 ? -1 : textEnd(piece, nameEnd);
@@ -119,12 +164,20 @@ async function readOffsetTable({ index, header: { toc } }: OpenIndex) {
         offsets = grown(offsets);
       }
       pairs[count] = hashPair(hashBytes(name, 0, name.length), hashBytes(value, 0, value.length));
-      offsets[count++] = reader.uvarint();
+      const stored = reader.uvarint();
+      const offset = moved?.get(stored) ?? stored;
+      if (name.length > 0 && value.length === 0) valueless.add(offset);
+      offsets[count++] = offset;
       return reader.at;
     },
   );
+  if (moved !== undefined) {
+    const order = Uint32Array.from({ length: count }, (_, i) => i);
+    pairs = order.sort((a, b) => offsets[a]! - offsets[b]!).map((i) => pairs[i]!);
+    offsets.subarray(0, count).sort();
+  }
   offsets[count] = toc.labelOffsets;
-  return { pairs, offsets, count };
+  return { pairs, offsets, count, valueless };
 }
 
 function compare(left: Uint8Array, right: Uint8Array): number {

@@ -4,6 +4,7 @@ import { ByteWriter } from "../../base/byte-writer.ts";
 import { inSteps, perform } from "../../base/work.ts";
 import { blockTooLarge, MAP_ENTRIES_MAX } from "./block-limits.ts";
 import type { IndexToc } from "./index-toc.ts";
+import type { OffsetTable } from "./offset-tables.ts";
 import { type ReadContext, readRanges } from "./read-ranges.ts";
 import { SectionReader } from "./section-reader.ts";
 import { scanSection, textEnd } from "./section-scan.ts";
@@ -38,6 +39,7 @@ interface NameSamples {
 
 /** The postings offset table of an index: label pairs in byte order, and where the postings of each are. */
 export class PostingsTable {
+  readonly stored: OffsetTable;
   readonly #source: ByteSource;
   readonly #names: ReadonlyMap<string, NameSamples>;
   /** By sample: its value, where its entry stands in the table, and where its postings begin; one more for the end of all. */
@@ -46,8 +48,9 @@ export class PostingsTable {
   readonly #places: Float64Array;
   readonly #postings: Float64Array;
 
-  private constructor(source: ByteSource, names: Map<string, NameSamples>, samples: Samples) {
-    this.#source = source;
+  private constructor(stored: OffsetTable, names: Map<string, NameSamples>, samples: Samples) {
+    this.stored = stored;
+    this.#source = stored.source;
     this.#names = names;
     this.#values = samples.values.written.slice();
     this.#valueEnds = Float64Array.from(samples.valueEnds);
@@ -56,10 +59,11 @@ export class PostingsTable {
   }
 
   static async open(
-    index: ByteSource,
+    stored: OffsetTable,
     toc: IndexToc,
     signal?: AbortSignal,
   ): Promise<PostingsTable> {
+    const { source: index, sectionAt, endMax } = stored;
     const names = new Map<string, NameSamples>();
     const samples = {
       values: new ByteWriter(),
@@ -73,7 +77,7 @@ export class PostingsTable {
     let lastPostings = toc.postings;
     const section = await scanSection(
       index,
-      { sectionAt: toc.postingsOffsets, endMax: toc.toc, what: "the postings offset table" },
+      { sectionAt, endMax, what: "the postings offset table" },
       (piece, at, pieceAt) => {
         const nameEnd = textEnd(piece, at + 1);
         const valueEnd = nameEnd < 0 ? -1 : textEnd(piece, nameEnd);
@@ -114,11 +118,12 @@ export class PostingsTable {
     );
     samples.places.push(section.end);
     samples.postings.push(toc.labelOffsets);
-    return new PostingsTable(index, names, samples);
+    return new PostingsTable(stored, names, samples);
   }
 
   get memoryBytes(): number {
-    return this.#values.length + 8 * (3 * this.#places.length) + 100 * this.#names.size;
+    const samplesBytes = this.#values.length + 8 * (3 * this.#places.length);
+    return samplesBytes + 100 * this.#names.size + this.stored.memoryBytes;
   }
 
   /** In byte order. The empty name, which has the postings of all series, is not among them. */
@@ -234,9 +239,11 @@ export class PostingsTable {
       begins.push(reader.uvarint());
     }
     begins.push(this.#postings[to] as number);
+    const { moved } = this.stored;
     return values.map((value, i) => {
-      const begin = begins[i] as number;
-      const end = begins[i + 1] as number;
+      const offset = begins[i] as number;
+      const begin = moved?.get(offset) ?? offset;
+      const end = begin + (begins[i + 1] as number) - offset;
       return { value, begin, end, seriesCount: (end - begin - FRAME_BYTES) / 4 };
     });
   }

@@ -9,7 +9,6 @@ import type { CompiledMatcher } from "../../model/compiled-matcher.ts";
 import { MatcherTests, matching } from "../../model/matcher-tests.ts";
 import { intersect, subtract, union } from "../head/postings.ts";
 import { RefSet } from "../head/ref-set.ts";
-import { SERIES_ALIGNMENT } from "./block-files.ts";
 import type { BlockHeader } from "./block-header.ts";
 import type { PostingsPlace } from "./postings-table.ts";
 import { type ReadContext, readRanges } from "./read-ranges.ts";
@@ -20,11 +19,14 @@ export interface OpenIndex {
   readonly header: BlockHeader;
 }
 
-/** Where postings lie in the index, in the order of the file. Numbers, not objects: a pattern can match millions of values. */
+/** Where postings lie in the index. Numbers, not objects: a pattern can match millions of values. */
 export class PostingsRanges {
   readonly begins: number[] = [];
   readonly ends: number[] = [];
   sizeBytes = 0;
+  /** Only those of index version 1 are not. */
+  isInFileOrder = true;
+  #lastBegin = 0;
 
   constructor(places: readonly Pick<PostingsPlace, "begin" | "end">[] = []) {
     for (const place of places) this.add(place);
@@ -35,6 +37,8 @@ export class PostingsRanges {
   }
 
   add({ begin, end }: Pick<PostingsPlace, "begin" | "end">): void {
+    if (begin < this.#lastBegin) this.isInFileOrder = false;
+    this.#lastBegin = begin;
     this.begins.push(begin);
     this.ends.push(end);
     this.sizeBytes += end - begin;
@@ -140,8 +144,8 @@ async function readUnion(
 }
 
 /** Above the ref of every series. */
-export function refEndOf({ toc }: BlockHeader): number {
-  return Math.ceil(toc.labelIndices / SERIES_ALIGNMENT);
+export function refEndOf({ toc, refBytes }: BlockHeader): number {
+  return Math.ceil(toc.labelIndices / refBytes);
 }
 
 /** Pairs whose series are in (the matcher refuses ""), or are out (it accepts it). */
@@ -173,6 +177,11 @@ export async function readPostings(
   visit: (index: number, refs: Uint32Array) => void,
   context: ReadContext,
 ): Promise<void> {
+  if (!ranges.isInFileOrder) {
+    const places = ranges.begins.map((begin, i) => ({ begin, end: ranges.ends[i] as number, i }));
+    const sorted = new PostingsRanges(places.sort((left, right) => left.begin - right.begin));
+    return await readPostings(index, sorted, (at, refs) => visit(places[at]!.i, refs), context);
+  }
   await readRanges(
     index,
     ranges,
@@ -191,14 +200,18 @@ function parsePostings(reader: SectionReader): Uint32Array {
   if (length !== 4 + 4 * count) reader.fail("the number of postings is wrong", begin);
   const view = viewOf(reader.bytes);
   const refs = new Uint32Array(count);
-  let last = -1;
+  let [last, hasRepeats] = [-1, false];
   for (let i = 0, at = reader.at; i < count; i++, at += 4) {
     const ref = view.getUint32(at);
-    if (ref <= last) reader.fail("postings do not ascend", at);
+    if (ref <= last) {
+      if (ref < last) reader.fail("postings do not ascend", at);
+      hasRepeats = true;
+    }
     last = ref;
     refs[i] = ref;
   }
   reader.at += 4 * count;
   reader.checksum(begin, "postings");
-  return refs;
+  // A series that repeats a label is listed once for each time.
+  return hasRepeats ? refs.filter((ref, i) => ref !== refs[i - 1]) : refs;
 }

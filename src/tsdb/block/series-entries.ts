@@ -1,12 +1,10 @@
-import type { ByteSource } from "../../base/byte-source.ts";
 import type { TimeRange } from "../../base/time-range.ts";
 import { inSteps, perform } from "../../base/work.ts";
-import { SERIES_ALIGNMENT } from "./block-files.ts";
 import type { BlockHeader } from "./block-header.ts";
-import { grown } from "./columns.ts";
-import type { IndexToc } from "./index-toc.ts";
+import { type EntryColumns, grown } from "./columns.ts";
 import { readFrames } from "./read-frames.ts";
 import type { ReadContext } from "./read-ranges.ts";
+import { readRepairedLabels, readWrappedChunks, withSortedChunks } from "./repair-entries.ts";
 import { SectionReader } from "./section-reader.ts";
 import type { OpenIndex } from "./select-series.ts";
 import { joinedRanges, remainingRanges, type Tombstones } from "./tombstones.ts";
@@ -21,24 +19,12 @@ const CLIPPED_END = 2;
 
 const [UNKNOWN_NAME, WANTED_NAME, UNWANTED_NAME] = [0, 1, 2];
 
-/**
- * Entries of the series section, in columns. Series i has the (name, value) symbols labels[2 * labelOffsets[i]] .. and the chunks
- * chunkOffsets[i] .. chunkOffsets[i + 1].
- */
-export interface SeriesEntries {
-  readonly refs: Uint32Array;
-  readonly labelOffsets: Uint32Array;
-  readonly labels: Uint32Array;
-  readonly chunkOffsets: Uint32Array;
-  readonly chunkMinTimesMs: Float64Array;
-  readonly chunkMaxTimesMs: Float64Array;
-  /** Segment less one, times 2^32, plus the place in it. */
-  readonly chunkRefs: Float64Array;
-  /** Flags: samples of the chunk before (CLIPPED_START) or after (CLIPPED_END) these times were deleted. */
-  readonly clipped: Uint8Array;
+export interface SeriesEntries extends EntryColumns {
   readonly edges: ChunkEdges;
   /** Some labels may be here against `labelsWanted`, because the header did not know their names yet. */
   readonly hasUnknownNames: boolean;
+  /** So series may be out of order, and two may have the same labels. */
+  readonly hasRepairedLabels: boolean;
 }
 
 /** Decides which chunks overlap a time range, and remembers how far its ends can move before that changes. */
@@ -82,6 +68,10 @@ export class ChunkEdges {
 
 /** Which series and chunks are wanted of the entries that are read. */
 export interface EntryFilter extends TimeRange {
+  /** Repairs the flaws of other programs (repair-entries.ts). A chunk that was still open ends at `openEndMs`. */
+  readonly repair?: { readonly openEndMs: number } | undefined;
+  /** Series without chunks in the range are kept. */
+  readonly keepsEmpty?: boolean;
   /** Samples that were deleted. */
   readonly tombstones?: Tombstones | undefined;
   /** Times that count as deleted in every series. They ascend and do not touch. */
@@ -107,22 +97,22 @@ export async function readSeriesEntries(
   for (let from = 0; from < refs.length; from += SERIES_AT_ONCE) {
     const batch = refs.subarray(from, from + SERIES_AT_ONCE);
     const sizeBefore = decoder.sizeBytes;
-    await readBatch({ index, toc: header.toc }, batch, decoder, context);
+    await readBatch({ index, header }, batch, decoder, context);
     // The columns double, and labels are copied once more with their own symbols.
     await context.budget?.reserve(2 * (decoder.sizeBytes - sizeBefore));
     if (filter.goOn?.(decoder.found) === false || decoder.isFull) break;
   }
-  return decoder.finish();
+  return decoder.hasUnsortedChunks ? withSortedChunks(decoder.finish()) : decoder.finish();
 }
 
 async function readBatch(
-  { index, toc }: { index: ByteSource; toc: IndexToc },
+  { index, header: { toc, refBytes } }: OpenIndex,
   refs: Uint32Array,
   decoder: EntryDecoder,
   context: ReadContext,
 ): Promise<void> {
   const begins = new Float64Array(refs.length);
-  for (let i = 0; i < refs.length; i++) begins[i] = (refs[i] as number) * SERIES_ALIGNMENT;
+  for (let i = 0; i < refs.length; i++) begins[i] = (refs[i] as number) * refBytes;
   const first = begins[0] ?? toc.series;
   if (first < toc.series || (begins.at(-1) ?? first) >= toc.labelIndices) {
     new SectionReader(new Uint8Array(0), index.name, toc.postings).fail(
@@ -154,6 +144,11 @@ async function readBatch(
 }
 
 class EntryDecoder {
+  readonly #header: BlockHeader;
+  /** A label with this value is dropped. -1: none. */
+  readonly #emptySymbol: number;
+  #hasRepairedLabels = false;
+  hasUnsortedChunks = false;
   readonly #symbolCount: number;
   readonly #filter: EntryFilter;
   #seriesCount = 0;
@@ -172,6 +167,8 @@ class EntryDecoder {
   #clipped = new Uint8Array(256);
 
   constructor(header: BlockHeader, filter: EntryFilter, refCount: number) {
+    this.#header = header;
+    this.#emptySymbol = filter.repair ? header.emptySymbol : -1;
     this.#symbolCount = header.symbolCount;
     this.#filter = filter;
     this.#edges = new ChunkEdges(filter);
@@ -195,7 +192,7 @@ class EntryDecoder {
     const labelsEnd = this.#addLabels(reader, this.#labelOffsets[series] as number);
     this.#addChunks(reader, this.#deletedOf(ref));
     if (reader.at !== end) reader.fail("the length of a series is wrong", begin);
-    if (this.#chunkCount === this.#chunkOffsets[series]) return;
+    if (this.#chunkCount === this.#chunkOffsets[series] && !this.#filter.keepsEmpty) return;
     if (series === this.#refs.length) {
       this.#refs = grown(this.#refs, series + 1);
       this.#labelOffsets = grown(this.#labelOffsets, this.#refs.length + 1);
@@ -219,6 +216,9 @@ class EntryDecoder {
     if (2 * count > reader.left) reader.fail(`a series cannot have ${count} labels here`);
     const end = first + count;
     if (2 * end > this.#labels.length) this.#labels = grown(this.#labels, 2 * end);
+    if (this.#header.version === 1) return this.#addRepairedLabels(reader, first, count);
+    const begin = reader.at;
+    const emptySymbol = this.#emptySymbol;
     const labels = this.#labels;
     const symbolCount = this.#symbolCount;
     const nameStates = this.#nameStates;
@@ -230,7 +230,11 @@ class EntryDecoder {
       if (name >= symbolCount || value >= symbolCount) {
         reader.fail("a label refers to a symbol that does not exist");
       }
-      if (name <= lastName) reader.fail("labels of a series are not in order");
+      if (name <= lastName || value === emptySymbol) {
+        if (!this.#filter.repair) reader.fail("labels of a series are not in order");
+        reader.at = begin;
+        return this.#addRepairedLabels(reader, first, count);
+      }
       lastName = name;
       if (nameStates !== undefined) {
         if (nameStates[name] === UNWANTED_NAME) continue;
@@ -242,17 +246,48 @@ class EntryDecoder {
     return at / 2;
   }
 
+  #addRepairedLabels(reader: SectionReader, first: number, count: number): number {
+    const { symbols, isChanged } = readRepairedLabels(reader, count, this.#header);
+    this.#labels.set(symbols, 2 * first);
+    this.#hasRepairedLabels ||= isChanged;
+    this.#hasUnknownNames ||= this.#nameStates !== undefined;
+    return first + symbols.length / 2;
+  }
+
   #addChunks(reader: SectionReader, deleted: readonly TimeRange[] | undefined): void {
     const chunkCount = reader.uvarint();
+    const [begin, first] = [reader.at, this.#chunkCount];
     let time = 0;
     let chunkRef = 0;
     for (let i = 0; i < chunkCount; i++) {
-      const minTime = i === 0 ? reader.varint() : time + reader.uvarint();
-      time = minTime + reader.uvarint();
+      const minTime = i === 0 ? reader.varint() : time + reader.shortUvarint();
+      time = minTime + reader.shortUvarint();
+      if (Number.isNaN(time)) {
+        reader.at = begin;
+        this.#chunkCount = first;
+        return this.#addWrappedChunks(reader, chunkCount, deleted);
+      }
       chunkRef = i === 0 ? reader.uvarint() : chunkRef + reader.varint();
       if (!this.#edges.overlaps(minTime, time)) continue;
       if (deleted === undefined) this.#addChunk(minTime, time, chunkRef, 0);
       else this.#addRemaining(minTime, time, chunkRef, deleted);
+    }
+  }
+
+  #addWrappedChunks(
+    reader: SectionReader,
+    count: number,
+    deleted: readonly TimeRange[] = [],
+  ): void {
+    const { repair } = this.#filter;
+    const chunks = readWrappedChunks(reader, count, repair?.openEndMs);
+    if (chunks.some(({ minTimeMs }, i) => minTimeMs < (chunks[i - 1]?.maxTimeMs ?? -Infinity))) {
+      if (!repair) reader.fail("the chunks of a series are not in order");
+      this.hasUnsortedChunks = true;
+    }
+    for (const { minTimeMs, maxTimeMs, chunkRef } of chunks) {
+      if (!this.#edges.overlaps(minTimeMs, maxTimeMs)) continue;
+      this.#addRemaining(minTimeMs, maxTimeMs, chunkRef, deleted);
     }
   }
 
@@ -319,6 +354,7 @@ class EntryDecoder {
       clipped: this.#clipped.subarray(0, chunks),
       edges: this.#edges,
       hasUnknownNames: this.#hasUnknownNames,
+      hasRepairedLabels: this.#hasRepairedLabels,
     };
   }
 }

@@ -316,8 +316,6 @@ test("a block that is not what it says never appears, and can be sent again", as
   };
   await call("start", metaJson());
   await fails(/"failed".*was not uploaded/);
-  await send(metaJson({ maxTime: FROM_MS + 500 }));
-  await fails(/"failed".*ends after the block/);
   await send(metaJson({}, { labels: { __compactor_shard_id__: "1_of_2" } }));
   await fails(/"failed".*does not belong to the shard/);
   for (const [path, bytes] of FILES) {
@@ -325,9 +323,14 @@ test("a block that is not what it says never appears, and can be sent again", as
     await call(`files?path=${path}`, Buffer.from(bytes).fill(0x55, 20, 24));
     await fails(new RegExp(`"failed".*${ULID}/${path}`));
   }
-  await send();
+  await send(metaJson({ maxTime: FROM_MS + 500 }));
   await call("finish");
   assert.equal(await outcome(), COMPLETE);
+  // The range is widened to the chunks, which here are in the future.
+  const early = compactor({ nowMs: FROM_MS + 300 });
+  await early.send(metaJson({ maxTime: FROM_MS + 200 }));
+  await early.call("finish");
+  assert.match(await early.outcome(), /"failed".*greater than the present/);
 });
 
 test("without validation, finish still needs every file", async () => {

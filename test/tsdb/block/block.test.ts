@@ -82,7 +82,7 @@ test("a block of thousands of series finds any of them, and all as a source of s
     labels: { __name__: "m", id: `id-${i}`, kind: `k${i % 3}`, empty: "" },
     chunks: cutChunks(columnsOf([[1000 + i, i]])),
   }));
-  const block = await blockOf(fixtures, { segmentBytesMax: 10_000, batchSize: 700 });
+  const block = await blockOf(fixtures, { segmentBytesMax: 10_000, batchSize: 700, isOwn: true });
   assert.ok(block.header.memoryBytes < 20_000);
   for (const id of ["id-0", "id-31", "id-4999", "id-777"]) {
     const set = await block.select({

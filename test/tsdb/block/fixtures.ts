@@ -23,11 +23,11 @@ export function description(minTimeMs: number, maxTimeMs: number): BlockDescript
 /** Written, and opened again. */
 export async function blockOf(
   fixtures: readonly SeriesFixture[],
-  { segmentBytesMax = 2 ** 29, batchSize = 3, disk = new MemoryFileSystem() } = {},
+  { segmentBytesMax = 2 ** 29, batchSize = 3, disk = new MemoryFileSystem(), isOwn = false } = {},
 ): Promise<Block> {
   const source = seriesSource(fixtures, batchSize);
   await writeBlock(disk, "block", source, description(0, 10_000), { segmentBytesMax });
-  return (await openLocalBlock(disk, "block")).block;
+  return (await openLocalBlock(disk, "block", isOwn ? { repair: false } : {})).block;
 }
 
 export function recordOf(labels: Labels): Record<string, string> {

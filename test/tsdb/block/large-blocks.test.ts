@@ -46,7 +46,7 @@ test("a scan reads large chunks a few megabytes at a time, wherever they are in 
   const ids = Array.from({ length: 1200 }, (_, i) => `${1000 + i}`);
   const block = await blockOf(
     ids.map((id, i) => ({ labels: { id }, chunks: [i >= 500 && i < 700 ? large : { columns }] })),
-    { batchSize: 100 },
+    { batchSize: 100, isOwn: true },
   );
   const batches = await Array.fromAsync(block.scan());
   assert.deepEqual(

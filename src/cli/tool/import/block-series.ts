@@ -1,10 +1,12 @@
 /** Reads a block of the source, a batch at a time and without its deleted samples. */
 import { ByteWriter } from "../../../base/byte-writer.ts";
-import { StructureCheck } from "../../../compactor/jobs/verify-block.ts";
+import { OpError } from "../../../base/errors.ts";
 import type { EncodedSeriesSet } from "../../../storage/encoded-series.ts";
 import { Block } from "../../../tsdb/block/block.ts";
+import type { Repair } from "../../../tsdb/block/block-scan.ts";
 import { ChunkMerger } from "../../../tsdb/block/merge-chunks.ts";
 import { chunksOf } from "../../../tsdb/block/series-chunks.ts";
+import { harmless } from "../table.ts";
 import type { DaySplitter } from "./day-splitter.ts";
 import { samplesIn } from "./part-block.ts";
 import type { SourceBlock } from "./source.ts";
@@ -12,6 +14,10 @@ import type { SourceBlock } from "./source.ts";
 const ALL_TIME = { minTimeMs: -Infinity, maxTimeMs: Infinity };
 /** A larger symbol table is read in pieces, which is slower. */
 const SYMBOLS_IN_MEMORY_BYTES_MAX = 32 << 20;
+const NAMED_SERIES_MAX = 20;
+
+/** The upload need not decode what the verification found nothing in. */
+const flawless = new WeakSet<SourceBlock>();
 
 export interface Counts {
   readonly series: number;
@@ -26,22 +32,34 @@ export function sizeBytesOf({ index, segments }: SourceBlock): number {
 }
 
 /**
- * Checks checksums, order and counts, and returns what tombstones leave. Postings are not compared with the series, since the
- * import writes new ones. Throws an OpError.
+ * Reads and decodes all of the block, and counts the distinct samples that tombstones leave. `onLoss` gets a text that names the
+ * series which cannot be read. Postings are not compared with the series, since the import writes new ones. Throws an OpError
+ * if nothing can be read.
  */
-export async function verifyBlock(source: SourceBlock, onProgress: OnProgress): Promise<Counts> {
-  const structure = new StructureCheck({ ...source.meta, ...ALL_TIME }, source.directory);
-  let [series, samples] = [0, 0];
-  for await (const set of batchesOf(source, onProgress)) {
-    structure.add(set);
+export async function verifyBlock(
+  source: SourceBlock,
+  onProgress: OnProgress,
+  onLoss: (text: string) => void,
+): Promise<Counts> {
+  const named: string[] = [];
+  let [series, samples, unreadable] = [0, 0, 0];
+  const onUnreadable = (name: string, reason: string): void => {
+    if (unreadable++ < NAMED_SERIES_MAX) named.push(harmless(`${name}: ${reason}`));
+  };
+  for await (const set of batchesOf(source, onProgress, { onUnreadable })) {
     samples += samplesIn(set);
     for (let i = 0; i < set.seriesCount; i++) {
       if (set.chunkOffsets[i] !== set.chunkOffsets[i + 1]) series++;
     }
   }
-  // Other programs may leave out the counts.
-  const { numSeries, numChunks } = source.meta.stats;
-  if (source.tombstones === undefined && numSeries > 0 && numChunks > 0) structure.finish();
+  if (unreadable > 0 && series === 0) {
+    throw new OpError("corruption", `none of its series can be read, such as ${named[0]}`);
+  }
+  if (unreadable > named.length) named.push(`and ${unreadable - named.length} more`);
+  if (unreadable > 0) {
+    const summary = `Left out ${unreadable} series of ${harmless(source.directory)} that cannot be read`;
+    onLoss([summary, ...named].join("\n  "));
+  }
   return { series, samples };
 }
 
@@ -51,7 +69,8 @@ export async function splitBlock(
   onProgress: OnProgress,
 ): Promise<void> {
   const labels = new ByteWriter();
-  for await (const set of batchesOf(source, onProgress)) {
+  // `verifyBlock` has named them, and a series that has become unreadable since shows in the counts.
+  for await (const set of batchesOf(source, onProgress, { onUnreadable: () => undefined })) {
     const { symbolBytes, symbolOffsets, labelOffsets } = set;
     for (let series = 0; series < set.seriesCount; series++) {
       const first = labelOffsets[series] as number;
@@ -73,14 +92,18 @@ export async function splitBlock(
 async function* batchesOf(
   source: SourceBlock,
   onProgress: OnProgress,
+  repair: Repair,
 ): AsyncGenerator<EncodedSeriesSet> {
-  const block = await Block.open(source);
-  const merger = source.tombstones && new ChunkMerger();
+  const block = await Block.open(source, {
+    repair: { ...repair, skipsChunks: flawless.has(source) },
+  });
+  const merger = new ChunkMerger();
   const symbols = block.header.toc.series > SYMBOLS_IN_MEMORY_BYTES_MAX ? "per-batch" : "shared";
   let series = 0;
   for await (const { set, clipped } of block.scan(symbols)) {
-    yield merger?.merge(set, { clipped }) ?? set;
+    yield merger.merge(set, { clipped });
     series += set.seriesCount;
     onProgress(series / Math.max(series, source.meta.stats.numSeries, 1));
   }
+  if (block.isFlawless) flawless.add(source);
 }

@@ -234,7 +234,9 @@ export class Importer {
       try {
         this.#verified.set(
           block,
-          await verifyBlock(block, this.#next(progress, sizeBytesOf(block))),
+          await verifyBlock(block, this.#next(progress, sizeBytesOf(block)), (text) =>
+            this.#verdict.lose(text),
+          ),
         );
       } catch (error) {
         if (!(error instanceof OpError)) throw error;
