@@ -26,6 +26,7 @@ import { withResults } from "./performance-page.ts";
 import { machineCpuSeconds, ownCpuSeconds } from "./process-usage.ts";
 import { auth } from "./programs/auth.ts";
 import { blocks } from "./programs/blocks.ts";
+import { bucketCopy } from "./programs/bucket-copy.ts";
 import { capacity } from "./programs/capacity.ts";
 import { cardinalityPage, usageTracking } from "./programs/cardinality.ts";
 import { clusterSize } from "./programs/cluster-size.ts";
@@ -124,6 +125,7 @@ const PROGRAMS = [
   importBlock,
   move,
   moveMillion,
+  bucketCopy,
 ];
 const PAGE = join(import.meta.dirname, "../docs/guarantees/performance.md");
 const SMOKE_SCALE = 0.01;

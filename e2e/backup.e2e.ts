@@ -27,8 +27,8 @@ async function storedTimes(muninn: Muninn): Promise<number[]> {
   return [...series.values()].flatMap((samples) => [...samples.keys()]);
 }
 
-const skip = unlessInstalled("rclone");
-const [backUp, copyBack] = blocksOf("operate/backup.md", "Back up and restore");
+const skip = unlessInstalled("curl");
+const [backUp, copyBack, accept] = blocksOf("operate/backup.md", "Back up and restore");
 
 for (const disk of ["an empty disk", "the old disk"]) {
   test(`a backup restores everything up to the flush, on ${disk}`, { skip }, async () => {
@@ -39,12 +39,29 @@ for (const disk of ["an empty disk", "the old disk"]) {
     assert.match(await site.run(backUp), /ok: [1-9]\d* blocks/);
     await original.stop("SIGKILL");
     const copied = await readdir(site.at("backup"), { recursive: true });
-    assert.doesNotMatch(copied.join(), /bucket-index|muninn-(bucket-id|clock|writers)|~muninn/);
+    assert.doesNotMatch(copied.join(), /bucket-index|muninn-(bucket-id|clock|writers)/);
+    // The backup's directory has an identity of its own.
+    for (const name of await readdir(join(site.data, "blocks")))
+      assert.ok(!name.startsWith("~muninn") || !copied.includes(name), name);
 
-    if (disk === "an empty disk") await rm(site.data, { recursive: true });
+    if (disk === "an empty disk") {
+      await rm(site.data, { recursive: true });
+      // The package starts a server as soon as it is installed.
+      await using installed = await site.start();
+      await installed.stop();
+    }
     await site.run(copyBack);
     await using restored = await site.start();
-    assert.deepEqual(await ages(restored), { days: [3, 0.8, 0.1, 0.01], warning: "" });
+    const { days, warning } = await ages(restored);
+    assert.deepEqual(days, [3, 0.8, 0.1, 0.01]);
+    if (disk === "an empty disk") {
+      assert.match(warning, LACKS_BLOCKS);
+      const before = "/prometheus/api/v1/query?query=m[9d]+offset+5h";
+      assert.doesNotMatch((await restored.request(before, { tenant: "team-a" })).body, /warnings/);
+      assert.match((await ages(restored, "created-since")).warning, LACKS_BLOCKS);
+      await site.run(accept);
+      await untilAges(restored, days);
+    } else assert.equal(warning, "");
     await site.push(restored, 0);
     assert.deepEqual((await ages(restored)).days, [3, 0.8, 0.1, 0.01, 0]);
   });

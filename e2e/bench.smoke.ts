@@ -66,6 +66,7 @@ const ROWS: Readonly<Record<string, readonly string[]>> = {
   rules: ["rules-cpu"],
   "rule-groups": ["rule-groups-missed", "rule-groups-late", "rule-groups-p99-ratio"],
   "no-rules": ["no-rules-cpu", "no-rules-memory"],
+  "bucket-copy": ["copy-speed-1m", "copy-memory-1m", "copy-memory-100k-long"],
   compaction: ["merge-speed", "merge-memory", "copies-cpu"],
   import: ["import-time", "import-memory"],
   move: ["move-read-speed", "move-read-day-memory", "move-export-memory"],

@@ -38,7 +38,7 @@ test("the settings for Azure and Google Cloud Storage are valid", async () => {
 });
 
 describe("changing the bucket", { concurrency: 2 }, () => {
-  const skip = unlessInstalled("rclone", ...S3_PROGRAMS);
+  const skip = unlessInstalled(...S3_PROGRAMS);
   test("a move to S3 keeps the history and what arrives during it", { skip }, async () => {
     const [check, copy, verify, setAside] = blocksOf(
       "operate/move-bucket.md",
@@ -52,23 +52,19 @@ describe("changing the bucket", { concurrency: 2 }, () => {
     Object.assign(site.environment, {
       AWS_ACCESS_KEY_ID: server.accessKeyId,
       AWS_SECRET_ACCESS_KEY: server.secretAccessKey,
-      // rclone 1.60 does not start with a CA bundle in the environment.
-      AWS_CA_BUNDLE: "",
-      RCLONE_CONFIG_S3_TYPE: "s3",
-      RCLONE_CONFIG_S3_PROVIDER: "Ceph",
-      RCLONE_CONFIG_S3_ENDPOINT: `http://${server.endpoint}`,
-      RCLONE_CONFIG_S3_ACCESS_KEY_ID: server.accessKeyId,
-      RCLONE_CONFIG_S3_SECRET_ACCESS_KEY: server.secretAccessKey,
     });
     await site.fillBucket([[4]]);
     await using first = await site.start();
     assert.match(await site.run(check, { "(up[": "(m[" }), /,"1"\]/);
-    await site.run(copy);
+    const endpoint = `endpoint: ${server.endpoint}\n    insecure: true`;
+    const moved = settings.replace(/endpoint: .*/, endpoint);
+    await site.configure(moved, "new.yaml");
+    assert.match(await site.run(copy), /^ok: [1-9]/m);
+    assert.match(await site.run(copy), /^ok: [1-9]/m);
     await site.push(first, 0.1);
     await first.flush();
     await site.push(first, 0);
-    const endpoint = `endpoint: ${server.endpoint}\n    insecure: true`;
-    await site.configure(settings.replace(/endpoint: .*/, endpoint));
+    await site.configure(moved);
     assert.match(await site.run(verify), /ok: [1-9]/);
     await first.stop();
 
@@ -82,6 +78,9 @@ describe("changing the bucket", { concurrency: 2 }, () => {
     await second.stop();
     await using reader = await site.start([], site.at("empty"));
     await untilAges(reader, [4, 0.1, 0]);
+
+    const [backUp] = blocksOf("operate/backup.md", "Back up and restore");
+    assert.match(await site.run(backUp), /^ok: [1-9]/m);
 
     const [list] = blocksOf("operate/object-storage.md", "Which bucket");
     assert.match(await site.run(list), /team-a/);

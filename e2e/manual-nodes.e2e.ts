@@ -57,7 +57,7 @@ function installThree(machines: Machines): Promise<[Machine, Machine, Machine]> 
   ]);
 }
 
-describe("the manual", { concurrency: true, skip: unlessInstalled("curl", "rclone") }, () => {
+describe("the manual", { concurrency: true, skip: unlessInstalled("curl") }, () => {
   test("starts three machines, then replaces, restarts, adds and removes one", async () => {
     await using stack = new AsyncDisposableStack();
     const machines = await Machines.create(stack);

@@ -56,14 +56,11 @@ export class Machine {
       replace: {
         "http://localhost:8080": url,
         "/var/lib/muninn": this.dataDirectory,
+        "--to=/etc/muninn/muninn.yaml": `--to=${join(path, "our-metrics")}`,
+        "sudo -E": "sudo",
         "sleep 2": "sleep 0.2",
       },
-      environment: {
-        MUNINN_URL: url,
-        RCLONE_CONFIG: join(path, "rclone.conf"),
-        RCLONE_CONFIG_S3_TYPE: "alias",
-        RCLONE_CONFIG_S3_REMOTE: path,
-      },
+      environment: { MUNINN_URL: url },
     });
   }
 

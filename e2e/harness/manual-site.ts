@@ -29,7 +29,7 @@ export const QUICK_DELETION = [
 
 export class ManualSite implements AsyncDisposable {
   readonly data: string;
-  readonly environment: Record<string, string>;
+  readonly environment: Record<string, string> = {};
   readonly #folder: TemporaryFolder;
   readonly #replace: Record<string, string>;
   readonly #nowMs = Date.now();
@@ -37,7 +37,6 @@ export class ManualSite implements AsyncDisposable {
   private constructor(folder: TemporaryFolder) {
     this.#folder = folder;
     this.data = this.at("data");
-    this.environment = { RCLONE_CONFIG: this.at("rclone.conf") };
     this.#replace = {
       "/etc/muninn": folder.path,
       "/var/lib/muninn": this.data,
@@ -57,11 +56,10 @@ export class ManualSite implements AsyncDisposable {
     return join(this.#folder.path, path);
   }
 
-  /** Writes muninn.yaml. */
-  async configure(yaml: string | undefined): Promise<void> {
+  async configure(yaml: string | undefined, name = "muninn.yaml"): Promise<void> {
     assert.ok(yaml !== undefined);
     const base = `data_dir: ${this.data}\nruntime_config:\n  file: ${this.at("runtime.yaml")}\n`;
-    await writeFile(this.at("muninn.yaml"), base + yaml);
+    await writeFile(this.at(name), base + yaml);
   }
 
   /** Writes runtime.yaml. */

@@ -19,6 +19,7 @@ import { FileBucket } from "../objstore/file-bucket.ts";
 import { prefixed } from "../objstore/prefixed.ts";
 import type { Context } from "../process/context.ts";
 import type { BucketGate } from "../replication/bucket-gate.ts";
+import { readRestoreGap } from "../replication/copy-record.ts";
 import { Coverage, coverageSection } from "../replication/coverage.ts";
 import { deletionState } from "../replication/deletion-state.ts";
 import { DiskRecords, diskSection } from "../replication/disk-records.ts";
@@ -116,6 +117,7 @@ export function bucketRecords(
       await records.refresh();
       return records.isCurrent;
     },
+    readRestoreGap: (signal) => readRestoreGap(bucket, () => gate.usedIds, signal),
     keptSinceMs: (tenant) => keptSinceMs(limits, tenant, clock.nowMs()),
   });
   return { records, coverage };

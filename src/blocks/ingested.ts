@@ -9,7 +9,7 @@ import type { Bucket } from "../objstore/bucket.ts";
 import type { BlockMeta } from "../tsdb/block/block-meta.ts";
 
 const HINT = "muninn:ingested:";
-const ID_KEY = "__mimir_cluster/muninn-bucket-id";
+export const ID_KEY = "__mimir_cluster/muninn-bucket-id";
 const ID_MAX_BYTES = 1024;
 
 type Hinted = Pick<BlockMeta, "ulid" | "compaction" | "minTimeMs" | "maxTimeMs">;

@@ -44,10 +44,11 @@ export function openBlocksBucket(
   { storage, rulerStorage }: Pick<Config, "storage" | "rulerStorage">,
   limits: Pick<Overrides, "forTenant">,
   machine: BucketMachine,
-): OpenBucket {
+): OpenBucket & { readonly whole: Bucket } {
   const opened = openBucket(storage, limits, machine);
   return {
     ...opened,
+    whole: opened.bucket,
     bucket: withoutRuleFolder(opened.bucket, ruleFolderIn(storage, rulerStorage)),
   };
 }

@@ -195,7 +195,7 @@ export class BucketGate implements BucketGuard, BucketTrust {
   }
 
   get hasMoved(): boolean {
-    return this.#ownIds.length > 1;
+    return this.usedIds.length > 1;
   }
 
   async mustBeTrusted(): Promise<void> {
@@ -247,7 +247,8 @@ export class BucketGate implements BucketGuard, BucketTrust {
     return this.#deps.clock.monotonicMs() - this.#answeredAtMs >= SILENT_MS;
   }
 
-  get #ownIds(): readonly string[] {
+  /** The IDs of the buckets that this disk has used. */
+  get usedIds(): readonly string[] {
     return this.#deps.disk?.section.value?.ids ?? [];
   }
 
@@ -332,7 +333,7 @@ export class BucketGate implements BucketGuard, BucketTrust {
     }
     if (disk !== undefined) id ??= await createBucketId(bucket, disk.newId(), signal);
     if (id !== undefined && (id !== this.#id || disk?.section.value?.registration)) {
-      const before = this.#ownIds;
+      const before = this.usedIds;
       const hasMoved = (before.at(-1) ?? id) !== id;
       // Run the listeners before storing the new ID, so that a crash cannot hide the change.
       await Promise.all(this.#listeners.map((listener) => listener(hasMoved)));
@@ -384,10 +385,10 @@ export class BucketGate implements BucketGuard, BucketTrust {
     const member = this.#member;
     const own = member?.instance;
     if (member === undefined || own === undefined) return;
-    const bucketId = this.#deps.isShared ? (this.#ownIds.at(-1) ?? idOf(own)) : undefined;
+    const bucketId = this.#deps.isShared ? (this.usedIds.at(-1) ?? idOf(own)) : undefined;
     // A disk that has used the old bucket tracks the missing blocks itself (coverage.ts).
     const earlierId = idOf(own) ?? bucketId;
-    const hasMoved = earlierId !== bucketId && !this.#ownIds.includes(earlierId ?? "");
+    const hasMoved = earlierId !== bucketId && !this.usedIds.includes(earlierId ?? "");
     const hasFlushedGap =
       lossAtMs(own) > Math.max(goneBeforeMs(own), this.#deps.ring.retainedSinceMs);
     await Promise.all([

@@ -5,6 +5,7 @@
 import * as z from "zod";
 import { maxOf, minOf } from "../base/arrays.ts";
 import type { Clock } from "../base/clock.ts";
+import { within } from "../base/deadline.ts";
 import { OpError } from "../base/errors.ts";
 import type { Logger } from "../base/logger.ts";
 import { mapConcurrently } from "../base/map-concurrently.ts";
@@ -18,8 +19,9 @@ import type { BlockMeta } from "../tsdb/block/block-meta.ts";
 import type { Section } from "../tsdb/manifest.ts";
 import { ADOPT, readAdoption } from "./adoption.ts";
 import { BucketTask, POLL_MS, RETRY_MS } from "./bucket-task.ts";
+import type { RestoreGap } from "./copy-record.ts";
 import { type ReplicaState, stateOf } from "./state.ts";
-import { mayHoldTenant, tenantFilter } from "./tenant-filter.ts";
+import { ANY_TENANT, mayHoldTenant, tenantFilter } from "./tenant-filter.ts";
 import {
   type BlockTimes,
   boundsOf,
@@ -37,6 +39,7 @@ const FILTER_BYTES_MAX = 64;
 /** A tenant can have several holes, since one change of bucket may be detected twice: by its ID and by the disk record. */
 const HOLES_PER_TENANT_MAX = 8;
 const WAIT_MS = 2_000;
+const GAP_WAIT_MS = 1_000;
 
 /** A hole is a tenant, the time ranges that the bucket lacks, and the time at which that was detected. */
 const holeSchema = z.tuple([z.string(), timesSchema, z.number()]);
@@ -70,6 +73,8 @@ export interface CoverageDependencies {
   readonly uploadAgain: () => Promise<void>;
   /** Checks with a new request that the bucket still has what this disk wrote to it. */
   readonly isCurrent: () => Promise<boolean>;
+  /** Returns the time that a restored backup lacks, if this disk is too new to remember it. */
+  readonly readRestoreGap: (signal: AbortSignal) => Promise<RestoreGap | undefined>;
   readonly keptSinceMs: (tenant: string) => number;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -88,6 +93,9 @@ export class Coverage {
   #comparedAtMs = Number.NEGATIVE_INFINITY;
   /** The adoption count that this process last saw while blocks were missing. */
   #adoptionCount: number | undefined;
+  #gap: RestoreGap | undefined;
+  /** True until the present bucket is known to have no gap. */
+  #mayHaveGap = true;
 
   constructor(deps: CoverageDependencies) {
     this.#deps = deps;
@@ -96,7 +104,8 @@ export class Coverage {
         deps.logger.debug({ err }, "failed to compare the bucket with what it had");
       });
       await this.#save();
-      return this.#loaded.missing.length > 0 || this.#mustUpload ? RETRY_MS : POLL_MS;
+      const isWaiting = this.#loaded.missing.length > 0 || this.#mustUpload || this.#mayHaveGap;
+      return isWaiting ? RETRY_MS : POLL_MS;
     });
   }
 
@@ -111,6 +120,12 @@ export class Coverage {
     this.#isStarted = true;
     // Read the bucket again, because a crash loses the uploads that were noted since the last save.
     this.#loaded.read_ms = 0;
+    // The task tries again, and logs a failure.
+    await within(
+      this.#deps.clock,
+      GAP_WAIT_MS,
+      this.#readGap().catch(() => undefined),
+    );
     await this.#publish();
     await this.#task.run(this.#loaded.missing.length > 0 ? WAIT_MS : 0);
   }
@@ -142,7 +157,7 @@ export class Coverage {
     state.missing = bounded([...state.missing, ...holes]);
     state.missing_after_ms = state.changed_ms;
     this.#suspicions++;
-    this.#mustUpload = true;
+    this.#mustUpload = this.#mayHaveGap = true;
     this.#comparedAtMs = Number.NEGATIVE_INFINITY;
     await this.#save();
     if (!this.#isStarted) return;
@@ -153,6 +168,7 @@ export class Coverage {
   async #run(): Promise<void> {
     const { clock, uploadAgain } = this.#deps;
     const state = this.#loaded;
+    if (this.#mayHaveGap) await this.#readGap();
     if (state.missing.length > 0) await this.#compare();
     if (this.#mustUpload) {
       const suspicions = this.#suspicions;
@@ -161,6 +177,15 @@ export class Coverage {
     }
     // Read the ranges again daily, because retention, deletions and other writers change them.
     if (Math.abs(clock.nowMs() - state.read_ms) >= DAY_MS) await this.#readKnown();
+  }
+
+  async #readGap(): Promise<void> {
+    const [before, suspicions] = [this.#gap, this.#suspicions];
+    const gap = await this.#deps.readRestoreGap(this.#stopped.signal);
+    if (suspicions !== this.#suspicions) return;
+    [this.#gap, this.#mayHaveGap] = [gap, gap !== undefined];
+    if (gap !== undefined && before === undefined) this.#deps.logger.warn({}, missingText(gap));
+    if (gap?.untilMs !== before?.untilMs) await this.#publish();
   }
 
   async #compare(): Promise<void> {
@@ -256,7 +281,14 @@ export class Coverage {
 
   #publish(): Promise<void> {
     const rest = this.#lacking((tenant) => this.#deps.localBlocks(tenant).map(withSamples));
-    return this.#deps.publish(rest.length === 0 ? undefined : hullOf(rest));
+    const hull = rest.length === 0 ? undefined : hullOf(rest);
+    const gap = this.#gap;
+    if (gap === undefined) return this.#deps.publish(hull);
+    return this.#deps.publish({
+      fromMs: Math.min(gap.fromMs, hull?.fromMs ?? Infinity),
+      untilMs: Math.max(gap.untilMs, hull?.untilMs ?? 0),
+      tenantFilter: ANY_TENANT,
+    });
   }
 
   #save(): Promise<boolean> {

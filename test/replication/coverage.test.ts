@@ -33,6 +33,7 @@ async function holeUnderCompactedBlock() {
     onlyReplicaSinceMs: () => Infinity,
     uploadAgain: async () => {},
     isCurrent: async () => true,
+    readRestoreGap: async () => undefined,
     keptSinceMs: () => 0,
   });
   const suspect = async () => {

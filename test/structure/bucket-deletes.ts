@@ -4,6 +4,8 @@ import { codeOnly, findAll, type SourceFile } from "./source-text.ts";
 const EXECUTOR = "src/compactor/deletion/executor.ts";
 /** Each deletes only keys below its own prefix, and marks nothing. */
 const RULER_STORES = ["src/ruler/store/bucket-rules.ts", "src/ruler/store/state-store.ts"];
+/** It deletes only in a copy that no server has used (docs/internals/decisions/0040-copy-record.md), and marks nothing. */
+const COPY_PRUNER = "src/cli/tool/bucket/copy/prune.ts";
 /** They implement `Bucket.delete`. */
 const BUCKETS = "src/objstore/";
 
@@ -20,7 +22,8 @@ export function bucketDeleteFaults(files: readonly SourceFile[]): string[] {
     .filter(({ path }) => path.startsWith("src/") && path !== EXECUTOR && !path.startsWith(BUCKETS))
     .flatMap(({ path, text }) => {
       const code = codeOnly(text);
-      const patterns = [MARKS, MARK_PUTS, ...(RULER_STORES.includes(path) ? [] : [DELETES])];
+      const mayDelete = RULER_STORES.includes(path) || path === COPY_PRUNER;
+      const patterns = [MARKS, MARK_PUTS, ...(mayDelete ? [] : [DELETES])];
       const lines = patterns.flatMap((pattern) => findAll(code, pattern).map(({ line }) => line));
       return [...new Set(lines)].map(
         (line) =>

@@ -8,6 +8,7 @@ import { shownDefault } from "../../src/base/options/option.ts";
 import { formatSize } from "../../src/base/options/size.ts";
 import { SETTINGS_FILE, YAML_DEPTH_MAX } from "../../src/base/yaml-tokens.ts";
 import { TOMBSTONE_RANGES_MAX } from "../../src/blocks/bucket-tombstones.ts";
+import { COPY_PASSES_MAX } from "../../src/cli/tool/bucket/copy/copier.ts";
 import {
   COMPRESSED_BYTES_MAX,
   FRAME_BYTES_MAX,
@@ -239,6 +240,11 @@ const RULES_AND_TOOLS: readonly Row[] = [
     "Label pairs in an index of version 1 or 4",
     size(REBUILT_BYTES_MAX),
     "The block cannot be read",
+  ),
+  fixed(
+    "`tool bucket copy` of a tenant that keeps getting new blocks",
+    `${COPY_PASSES_MAX} passes`,
+    "Exit status 1; run it again",
   ),
   fixed("A file that a command's flag names", size(NAMED_FILE_BYTES_MAX), "The command fails"),
 ];

@@ -19,6 +19,7 @@ export const BUCKET_HELP = `Usage: muninn tool bucket ls [TENANT] [flags]
        muninn tool bucket dry-run [TENANT] [flags]
        muninn tool bucket lifecycle [flags]
        muninn tool bucket adopt [--from=ID | --forget-disk=ID,…] [flags]
+       muninn tool bucket copy [--from=PLACE] [--to=PLACE] [--backup | --add-blocks [TENANT…]] [flags]
 
   ls          list the tenants in the bucket, or one tenant's blocks: time range, resolution, size, marks
   inspect     summarise a block, like muninn tool block inspect; reads only a small part of it
@@ -29,6 +30,7 @@ export const BUCKET_HELP = `Usage: muninn tool bucket ls [TENANT] [flags]
   dry-run     show what a compactor with these settings would delete or restore, and why; changes nothing
   lifecycle   check that the S3 lifecycle rules of the bucket save money and keep all blocks readable
   adopt       accept a new, restored or other bucket as it is, which ends the warning of its missing blocks
+  copy        copy the bucket while it is in use, and read back what is written; the same command resumes or updates the copy
 
 The bucket comes from the server's configuration. Pass the server's flags with one dash, and always with "=":
   -config.file=muninn.yaml, or -blocks-storage.backend=s3 -blocks-storage.s3.bucket-name=metrics …
@@ -59,6 +61,13 @@ For adopt (the warning or error names the IDs):
   --from=ID            let the ingesters of that bucket use this one; lists the deletions that then apply to their data
   --forget-disk=ID,…   only give up the samples that these disks have not uploaded
   --dry-run            list those deletions, and change nothing
+
+For copy (the destination must be empty, or an earlier copy of the source that no server has used):
+  --from=PLACE, --to=PLACE   a directory, or a configuration file whose blocks_storage names a bucket;
+                       the one that is left out is the bucket of the server's flags
+  --backup             leave out the state of the running cluster, and record the time for a restore
+  --delete             also remove what the source no longer has; otherwise only compacted blocks and withdrawn marks go
+  --add-blocks         only add the blocks that the destination lacks, without their marks; it may be in use
 
 Exit status: 0 done, or nothing is wrong; 1 something is wrong, or was refused; 2 the command could not be run.`;
 
@@ -96,6 +105,8 @@ export async function bucketTool(
   machine: CommandMachine,
 ): Promise<ExitCode> {
   const [verb = "", ...rest] = argv;
+  // It has two buckets, so it opens them itself.
+  if (verb === "copy") return await (await import("./copy/copy.ts")).copy(rest, machine);
   const run = verbOf(VERBS, verb, BUCKET_HELP);
   const { serverWords, ...bucketArguments } = parseBucketArguments(verb, rest);
   const config = await configOf(serverWords, machine);

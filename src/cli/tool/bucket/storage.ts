@@ -19,10 +19,11 @@ export interface Storage {
   readonly logger: Logger;
 }
 
+/** `whole` is the same bucket, with rule storage in its listings. */
 export async function withStorage(
   config: Config,
   machine: CommandMachine,
-  run: (storage: Storage) => Promise<ExitCode>,
+  run: (storage: Storage & { readonly whole: Bucket }) => Promise<ExitCode>,
 ): Promise<ExitCode> {
   const logger = messagesTo(machine.err);
   // The program that answers --help needs none of this.
@@ -40,7 +41,7 @@ export async function withStorage(
   const opened = openBlocksBucket(config, limits, bucketMachine);
   try {
     await limits.start();
-    return await run({ bucket: opened.bucket, config, limits, logger });
+    return await run({ bucket: opened.bucket, whole: opened.whole, config, limits, logger });
   } catch (error) {
     if (!(error instanceof OpError) || error.code === "corruption") throw error;
     machine.err(error.message);

@@ -130,7 +130,7 @@ async function faultOf(
 }
 
 /** Blocks that Prometheus made do not say what files they have: an index and the first chunks must be there. */
-async function missingFile(
+export async function missingFile(
   bucket: Bucket,
   metaKey: string,
   files: ListedFiles,

@@ -1,0 +1,302 @@
+import assert from "node:assert/strict";
+import { randomBytes } from "node:crypto";
+import { readFileSync } from "node:fs";
+import { mkdir, readFile, writeFile } from "node:fs/promises";
+import { dirname, join } from "node:path";
+import { test } from "node:test";
+import { temporaryFolder } from "../../../e2e/harness/folder.ts";
+import { ID_KEY, readBucketId } from "../../../src/blocks/ingested.ts";
+import { Copier } from "../../../src/cli/tool/bucket/copy/copier.ts";
+import { copyBucket } from "../../../src/cli/tool/bucket/copy/copy-bucket.ts";
+import { tool } from "../../../src/cli/tool/tool.ts";
+import { adopt } from "../../../src/replication/adoption.ts";
+import { COPY_RECORD, readRestoreGap } from "../../../src/replication/copy-record.ts";
+import { keyOf } from "../../../src/replication/disk-record.ts";
+import { NodeFileSystem } from "../../../src/sys/node-file-system.ts";
+import { SystemClock } from "../../../src/sys/system-clock.ts";
+import { metaJson, text } from "../../blocks/bucket-fixture.ts";
+import { MemoryBucket } from "../../testkit/memory-bucket.ts";
+
+const HOUR_MS = 3_600_000;
+const [A, B, C] = ["A", "B", "C"].map((last) => `01JAZZ0000000000000000000${last}`) as [
+  string,
+  string,
+  string,
+];
+const DISK = keyOf("d00000000000000aa");
+const RULE = "rules/t/bnM=/Zw==";
+const TENANT_MARK = "t/markers/tenant-deletion-mark.json";
+const markOf = (ulid: string): string => `t/markers/${ulid}-deletion-mark.json`;
+const diskRecord = (sequence: number) => text(JSON.stringify({ id: "a", until_ms: 1, sequence }));
+
+async function putBlock(
+  bucket: MemoryBucket,
+  ulid: string,
+  ancestors: string[] = [],
+  folder = "t",
+) {
+  const muninn = {
+    version: 1,
+    block: ulid,
+    inputs: ancestors,
+    ancestors,
+    replaces: ancestors,
+    edits: { deletions: [] },
+  };
+  const meta = { ...JSON.parse(Buffer.from(metaJson(ulid)).toString()), muninn, thanos: undefined };
+  await bucket.put(`${folder}/${ulid}/chunks/000001`, text(`chunks of ${ulid}`));
+  await bucket.put(`${folder}/${ulid}/index`, text(`index of ${ulid}`));
+  await bucket.put(`${folder}/${ulid}/meta.json`, text(JSON.stringify(meta)));
+}
+
+async function removeBlock(bucket: MemoryBucket, ulid: string) {
+  for (const path of ["meta.json", "index", "chunks/000001"])
+    await bucket.delete(`t/${ulid}/${path}`);
+  await bucket.delete(markOf(ulid));
+}
+
+async function contents(bucket: MemoryBucket, prefix = ""): Promise<Record<string, string>> {
+  const found: Record<string, string> = {};
+  for await (const { key } of bucket.list(prefix))
+    found[key] = Buffer.from((await bucket.get(key, 1e6)) ?? []).toString();
+  return found;
+}
+
+async function blocksIn(bucket: MemoryBucket): Promise<string[]> {
+  return Object.keys(await contents(bucket)).flatMap(
+    (key) => /(\w+)\/meta.json/.exec(key)?.[1] ?? [],
+  );
+}
+
+async function source(): Promise<MemoryBucket> {
+  const bucket = new MemoryBucket();
+  await putBlock(bucket, A);
+  await putBlock(bucket, B);
+  await bucket.put(RULE, text("group"));
+  await bucket.put(ID_KEY, text("id"));
+  await bucket.put(DISK, diskRecord(1));
+  return bucket;
+}
+
+async function copy(from: MemoryBucket, to: MemoryBucket, options: object = {}) {
+  const copier = new Copier({ from, to }, () => undefined);
+  const defaults = { isBackup: false, deletesAll: false, nowMs: 10 * HOUR_MS };
+  const result = await copyBucket({ from, to }, copier, { ...defaults, ...options });
+  return { ...result, ...copier.counts, problems: copier.problems };
+}
+
+test("a move and a backup take what they need, and a second run writes nothing", async () => {
+  const from = await source();
+  await from.put(markOf(A), text("mark"));
+  await from.put(`t/${B}/tombstones`, text("deleted"));
+  const forBackup = await contents(from);
+  for (const key of ["muninn-ruler/alerts/a", "muninn-usage/members.json"])
+    await from.put(`__mimir_cluster/${key}`, text("state"));
+  const forMove = await contents(from);
+  for (const key of [ID_KEY, DISK]) delete forBackup[key];
+  for (const key of ["t/bucket-index.json.gz", "__mimir_cluster/muninn-clock", `t/${C}/index`])
+    await from.put(key, text("left out"));
+  await adopt(from, {});
+  for (const [isBackup, expected] of [
+    [true, forBackup],
+    [false, forMove],
+  ] as const) {
+    const to = new MemoryBucket();
+    assert.equal((await copy(from, to, { isBackup })).unfinished, 1);
+    const { [COPY_RECORD]: _, ...found } = await contents(to);
+    assert.deepEqual(found, expected);
+    from.before = ({ operation, key }) =>
+      assert.doesNotMatch(`${operation} ${key}`, /^get.*(index|000001)$/);
+    const { objects, unchanged } = await copy(from, to, { isBackup });
+    assert.deepEqual({ objects, unchanged }, { objects: 0, unchanged: 2 });
+    from.before = () => undefined;
+  }
+});
+
+test("a compaction before any request loses nothing, and no mark comes without its replacement", async () => {
+  for (const deletes of [false, true]) {
+    for (let step = 0, isReached = true; isReached; step++) {
+      const [from, to] = [await source(), new MemoryBucket()];
+      let calls = 0;
+      from.before = async () => {
+        if (calls++ !== step) return;
+        await putBlock(from, C, [A, B]);
+        for (const ulid of [A, B])
+          await (deletes ? removeBlock(from, ulid) : from.put(markOf(ulid), text("mark")));
+        await from.put(DISK, diskRecord(2));
+      };
+      assert.deepEqual((await copy(from, to)).problems, []);
+      isReached = calls > step;
+      const found = await contents(to);
+      const isWhole = (ulid: string): boolean =>
+        ["meta.json", "index", "chunks/000001"].every((path) => `t/${ulid}/${path}` in found);
+      const isBefore = [A, B].every((ulid) => isWhole(ulid) && !(markOf(ulid) in found));
+      assert.ok(isWhole(C) || (isBefore && found[DISK]?.includes('"sequence":1')), `step ${step}`);
+      assert.ok((await blocksIn(to)).every(isWhole));
+    }
+  }
+});
+
+test("a copy that fails at any request has only whole blocks, and resumes", async () => {
+  const from = await source();
+  for (let step = 0; ; step++) {
+    const to = new MemoryBucket();
+    let calls = 0;
+    to.before = () => assert.ok(calls++ < step, "outage");
+    if (await copy(from, to).catch(() => undefined)) break;
+    to.before = () => undefined;
+    const found = await contents(to);
+    for (const ulid of await blocksIn(to))
+      assert.deepEqual(await contents(to, `t/${ulid}`), await contents(from, `t/${ulid}`));
+    if (ID_KEY in found || DISK in found) assert.deepEqual(await blocksIn(to), [A, B]);
+    await copy(from, to);
+    const { [COPY_RECORD]: _, ...resumed } = await contents(to);
+    assert.deepEqual(resumed, await contents(from));
+  }
+});
+
+test("bytes that the destination changes are noticed, also after an interruption", async () => {
+  const [from, to] = [await source(), new MemoryBucket()];
+  const key = `t/${A}/index`;
+  const wrong = text(`INDEX of ${A}`);
+  to.before = async (call) => {
+    if (call.operation === "getRange" && call.key === key) await to.put(key, wrong);
+  };
+  await assert.rejects(copy(from, to), /did not store t\/\w+\/index as it was sent/);
+  to.before = () => undefined;
+  assert.ok(!(await blocksIn(to)).includes(A));
+  await to.put(key, wrong);
+  await copy(from, to);
+  assert.deepEqual(await contents(to, "t/"), await contents(from, "t/"));
+});
+
+test("an update removes compacted blocks and withdrawn marks, and the rest only on request", async () => {
+  const [from, to] = [await source(), new MemoryBucket()];
+  await from.put(TENANT_MARK, text("mark"));
+  await copy(from, to, { isBackup: true });
+  await putBlock(from, C, [A]);
+  await putBlock(from, "01JAZZ0000000000000000000D", [B], "t/downsampled");
+  for (const ulid of [A, B]) await removeBlock(from, ulid);
+  for (const key of [RULE, TENANT_MARK]) await from.delete(key);
+  const { removed, kept } = await copy(from, to, { isBackup: true });
+  assert.deepEqual({ removed, kept }, { removed: 2, kept: 2 });
+  assert.deepEqual((await blocksIn(to)).slice(0, 2), [B, C]);
+  assert.deepEqual(
+    [RULE in (await contents(to)), TENANT_MARK in (await contents(to))],
+    [true, false],
+  );
+  await copy(from, to, { isBackup: true, deletesAll: true });
+  for (const prefix of ["t/", "rules/"])
+    assert.deepEqual(await contents(to, prefix), await contents(from, prefix));
+});
+
+test("damage in the source does not reach a good copy", async () => {
+  const [from, to] = [await source(), new MemoryBucket()];
+  await copy(from, to);
+  const good = await contents(to, "t/");
+  await from.put(`t/${A}/index`, text("cut"));
+  await from.put(`t/${B}/meta.json`, text("{"));
+  assert.equal((await copy(from, to, { deletesAll: true })).problems.length, 2);
+  assert.deepEqual(await contents(to, "t/"), good);
+});
+
+test("only an empty destination, or an unused copy of the source, is written", async () => {
+  const cases: [RegExp, (from: MemoryBucket, to: MemoryBucket) => Promise<unknown>, object?][] = [
+    [/is not empty/, (_, to) => to.delete(COPY_RECORD)],
+    [/copy of another bucket/, (from) => from.put(ID_KEY, text("new"))],
+    [/a server has used/, (_, to) => to.put("t/bucket-index.json.gz", text(""))],
+    [/a server has used/, (_, to) => to.put(DISK, diskRecord(2))],
+    [/a server has used/, (_, to) => to.put(ID_KEY, text("new"))],
+    [/add --backup/, async () => undefined, { isBackup: true }],
+  ];
+  for (const [expected, change, options] of cases) {
+    const [from, to] = [await source(), new MemoryBucket()];
+    await copy(from, to, options);
+    await change(from, to);
+    to.before = ({ operation }) => assert.doesNotMatch(operation, /put|delete/);
+    await assert.rejects(copy(from, to, { deletesAll: true }), expected);
+  }
+});
+
+test("adding blocks overwrites nothing and brings no marks", async () => {
+  const [from, to] = [await source(), new MemoryBucket()];
+  await from.put(markOf(B), text("mark"));
+  await putBlock(to, A);
+  await to.put(`t/${A}/index`, text("other"));
+  await to.delete(`t/${A}/chunks/000001`);
+  const copier = new Copier({ from, to }, () => undefined);
+  await copier.blocks("t/", true);
+  const { [markOf(B)]: _, ...blocks } = await contents(from, "t/");
+  assert.deepEqual(await contents(to), { ...blocks, [`t/${A}/index`]: "other" });
+});
+
+test("a restored backup has a gap for new disks, until an adoption", async () => {
+  const [from, backup, second] = [await source(), new MemoryBucket(), new MemoryBucket()];
+  const restored = new MemoryBucket({ nowMs: () => 30 * HOUR_MS });
+  await copy(from, backup, { isBackup: true });
+  await copy(backup, second, { isBackup: true, nowMs: 20 * HOUR_MS });
+  await copy(second, restored, { nowMs: 29 * HOUR_MS });
+  await restored.put(ID_KEY, text("new"));
+  const gap = { fromMs: 6 * HOUR_MS, untilMs: 30 * HOUR_MS };
+  assert.deepEqual(await readRestoreGap(restored, () => []), gap);
+  const original = (await readBucketId(from, undefined)) ?? "";
+  assert.equal(await readRestoreGap(restored, () => [original]), undefined);
+
+  const page = readFileSync(
+    join(import.meta.dirname, "../../../docs/internals/formats/bucket-layout.md"),
+    "utf8",
+  );
+  await restored.put(COPY_RECORD, text(/^\{"version":1,"kind".*/m.exec(page)?.[0] ?? ""));
+  assert.equal((await readRestoreGap(restored, () => []))?.fromMs, 1_700_000_000_000);
+  await adopt(restored, {});
+  assert.equal(await readRestoreGap(restored, () => []), undefined);
+});
+
+test("the command copies between directories and configuration files, and names wrong places [slow]", async () => {
+  await using folder = await temporaryFolder("copy");
+  const at = (path: string): string => join(folder.path, path);
+  const large = randomBytes((17 << 20) + 5);
+  const chunks = `t/${A}/chunks/000001`;
+  for (const [key, content] of Object.entries({
+    ...(await contents(await source())),
+    [chunks]: large,
+  })) {
+    await mkdir(dirname(at(`from/${key}`)), { recursive: true });
+    await writeFile(at(`from/${key}`), content);
+  }
+  await writeFile(
+    at("to.yaml"),
+    `blocks_storage:\n  storage_prefix: p\n  filesystem:\n    dir: ${at("to")}\n`,
+  );
+  const run = async (...words: string[]): Promise<string> => {
+    const lines: string[] = [];
+    const print = (line: string): void => void lines.push(line);
+    const code = await tool(
+      ["bucket", "copy", `-blocks-storage.filesystem.dir=${at("from")}`, ...words],
+      {
+        clock: new SystemClock(),
+        http: { request: () => assert.fail() },
+        fileSystem: new NodeFileSystem(),
+        env: {},
+        out: print,
+        err: print,
+      },
+    );
+    return `${code} ${lines.at(-1)}`;
+  };
+  assert.match(await run(`--to=${at("to.yaml")}`), /^0 ok: 2 blocks, of which 2 were copied/);
+  assert.ok(large.equals(await readFile(at(`to/p/${chunks}`))));
+  assert.equal(await readFile(at(`to/p/${RULE}`), "utf8"), "group");
+  for (const [words, expected] of [
+    [[], /^2 .*needs --to or --from/],
+    [["--to=s3://metrics"], /^2 .*configuration file/],
+    [[`--to=${at("typo.yaml")}`], /^2 .*typo.yaml/],
+    [[`--to=${at("unmounted/backup")}`], /^2 .*unmounted does not exist/],
+    [[`--to=${at("from/backup")}`], /^2 .*inside the other/],
+    [[`--from=${at("typo")}`], /^2 .*does not exist/],
+    [[`--to=${at("to")}`], /^1 .*is not empty/],
+    [[`--to=${at("to")}`, "--add-blocks", "u"], /^1 .*has no tenant u/],
+  ] as const) {
+    assert.match(await run(...words).catch((error) => `2 ${error.message}`), expected);
+  }
+});
