@@ -17,6 +17,7 @@ import { IntakeV2Target } from "./intake-v2-target.ts";
 import { Lz4Target } from "./lz4-target.ts";
 import { OtlpTarget } from "./otlp-target.ts";
 import { PackedTarget } from "./packed-target.ts";
+import { PrometheusWalTarget } from "./prometheus-wal-target.ts";
 import { PushFrameTarget } from "./push-frame-target.ts";
 import { type FuzzTarget, RUNS_PER_BATCH } from "./target.ts";
 import { TemplateTarget } from "./template-target.ts";
@@ -36,9 +37,10 @@ const TARGETS: Readonly<Record<string, new (seed: number) => FuzzTarget>> = {
   "histogram-wal": HistogramWalTarget,
   "exemplars-metadata": ExemplarMetadataTarget,
   index: IndexTarget,
+  "prometheus-wal": PrometheusWalTarget,
   template: TemplateTarget,
 };
-const SLOW = ["gossip", "otlp", "histogram-wal", "template", "index"];
+const SLOW = ["gossip", "otlp", "histogram-wal", "prometheus-wal", "template", "index"];
 
 const { values } = parseArgs({
   options: {

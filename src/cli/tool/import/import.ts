@@ -30,6 +30,7 @@ The server needs -compactor.block-upload-enabled=true.
   --external-label=NAME=VALUE   add or replace an external label; an empty value removes it; may be repeated
   --dry-run            check the source and the server, and list what would be imported
   --skip-corrupt       leave out corrupt blocks instead of stopping before the upload
+  --allow-overlap      import samples that alternate with stored ones, as those of an HA pair's second server do
   --work-dir=PATH      for temporary files (or TMPDIR; default /var/tmp)
   --token-file=PATH    a token with the scopes write and read (or MUNINN_TOKEN, the token itself)
   --user=NAME          send it as this user's password (or MUNINN_USER)
@@ -55,6 +56,7 @@ const FLAGS = {
   "external-label": { type: "string", multiple: true },
   "dry-run": { type: "boolean", default: false },
   "skip-corrupt": { type: "boolean", default: false },
+  "allow-overlap": { type: "boolean", default: false },
   "work-dir": { type: "string" },
 } as const;
 
@@ -104,6 +106,7 @@ export async function importTool(
       scratch: { files, newPath, collectGarbage },
       workDirectory,
       isDryRun: values["dry-run"],
+      allowsOverlap: values["allow-overlap"],
       skipsCorrupt: values["skip-corrupt"],
       partBytesMax,
     };

@@ -6,6 +6,7 @@ import { secondText } from "../../../base/time-text.ts";
 import { withoutOwnLabels } from "../../../blocks/own-labels.ts";
 import { CommandError, type CommandMachine, type ExitCode } from "../../command.ts";
 import { harmless, tableLines } from "../table.ts";
+import { BlockLookup } from "./block-lookup.ts";
 import {
   type Counts,
   type OnProgress,
@@ -16,11 +17,11 @@ import {
 import type { ExternalLabels } from "./external-labels.ts";
 import { Progress } from "./progress.ts";
 import type { QueryClient } from "./query-client.ts";
-import { damageText, overlapText } from "./report.ts";
+import { refuseReplicas, type SourcePart } from "./replica-check.ts";
 import { ResumeFile } from "./resume-file.ts";
 import { Sender } from "./sender.ts";
 import type { Source, SourceBlock, SourceHead } from "./source.ts";
-import { type Scratch, Spill } from "./spill.ts";
+import type { Scratch } from "./spill.ts";
 import {
   expiryMs,
   limitWarnings,
@@ -30,8 +31,12 @@ import {
 } from "./tenant-limits.ts";
 import { Refusal, type UploadClient } from "./upload-client.ts";
 import { Verdict } from "./verdict.ts";
-import { logBytesOf, WalPartitions } from "./wal-partitions.ts";
-import { replayPartition } from "./wal-series.ts";
+import { DELETED, WalHead } from "./wal-head.ts";
+import { logBytesOf } from "./wal-partitions.ts";
+import type { ReplayedSeries } from "./wal-series.ts";
+
+/** Of each block and WAL, in the search for another replica's samples. */
+const COMPARED_SERIES = 4;
 
 const COLUMNS = [
   { title: "SOURCE" },
@@ -53,24 +58,18 @@ export interface ImportJob {
   readonly workDirectory: string;
   readonly isDryRun: boolean;
   readonly skipsCorrupt: boolean;
+  readonly allowsOverlap: boolean;
   /** For tests: smaller blocks. */
   readonly partBytesMax?: number | undefined;
-}
-
-interface ReadHead {
-  readonly head: SourceHead;
-  readonly spill: Spill;
-  readonly log: WalPartitions;
 }
 
 export class Importer {
   readonly #job: ImportJob;
   readonly #machine: CommandMachine;
   readonly #nowMs: number;
-  readonly #labels: Map<string, string>;
   readonly #verdict: Verdict;
   readonly #verified = new Map<SourceBlock, Counts>();
-  readonly #heads: ReadHead[] = [];
+  readonly #heads: WalHead[] = [];
   #queries: QueryClient | undefined;
   #limits: TenantLimits | undefined;
 
@@ -78,7 +77,6 @@ export class Importer {
     this.#job = job;
     this.#machine = machine;
     this.#verdict = new Verdict(machine);
-    this.#labels = new Map(job.labels);
     // The sizes of the source's files are fixed by now, so no sample in them should be later.
     this.#nowMs = machine.clock.nowMs() + 1;
   }
@@ -87,7 +85,7 @@ export class Importer {
     try {
       return await (this.#job.isDryRun ? this.#dryRun() : this.#import());
     } finally {
-      for (const { spill } of this.#heads) await spill.clear();
+      for (const head of this.#heads) await head.close();
     }
   }
 
@@ -95,7 +93,7 @@ export class Importer {
     const { client, workDirectory, identity } = this.#job;
     const { fileSystem, err } = this.#machine;
     await this.#connect();
-    const job = [identity, client.url, [...this.#labels]];
+    const job = [identity, client.url, [...this.#labelsOf().labels]];
     const resume = new ResumeFile(fileSystem, workDirectory, job);
     await this.#verify(await this.#unfinished(this.#wantedBlocks(), resume));
     try {
@@ -105,9 +103,9 @@ export class Importer {
       throw error;
     }
     await resume.discard();
-    for (const { log } of this.#heads.filter(({ log }) => log.maxTimeMs > -Infinity)) {
+    for (const { range } of this.#heads.filter(({ range }) => range.maxTimeMs > -Infinity)) {
       err(
-        `The WAL ended at ${secondText(log.maxTimeMs)}. If remote_write begins after that, import again to close the gap.`,
+        `The WAL ended at ${secondText(range.maxTimeMs)}. If remote_write begins after that, import again to close the gap.`,
       );
     }
     return await this.#verdict.conclude({
@@ -127,16 +125,17 @@ export class Importer {
     const rows: [string, number, number, Counts][] = [...this.#verified]
       .toReversed()
       .map(([{ meta }, counts]) => [meta.ulid, meta.minTimeMs, meta.maxTimeMs, counts]);
-    for (const { spill, log } of this.#heads) {
-      const counts = { series: 0, samples: 0 };
-      for (const key of spill.keys) {
-        this.#job.scratch.collectGarbage();
-        for (const { samples } of replayPartition(await spill.read(key))) {
-          counts.series++;
-          counts.samples += samples.times.length;
-        }
-      }
-      if (counts.series > 0) rows.push(["WAL", log.minTimeMs, log.maxTimeMs, counts]);
+    for (const head of this.#heads) {
+      let series = 0;
+      const samples = await head.replay(
+        (): undefined => {
+          series++;
+        },
+        () => this.#job.scratch.collectGarbage(),
+        this.#verdict,
+      );
+      const { minTimeMs, maxTimeMs } = head.range;
+      if (series > 0) rows.push(["WAL", minTimeMs, maxTimeMs, { series, samples }]);
     }
     const cells = rows.map(([name, fromMs, toMs, { series, samples }]) => [
       name,
@@ -162,25 +161,26 @@ export class Importer {
       err(
         `warning: cannot read the tenant's limits at /api/v1/user_limits (${reason}), so check yourself that its retention keeps this history`,
       );
-      if (this.#labels.has("__replica__")) {
+      if (this.#job.labels.has("__replica__")) {
         err(
           "warning: without the limits, the label __replica__ is kept. If the tenant has accept_ha_samples, pass --external-label=__replica__=, or this history will not join its live series",
         );
       }
       return;
     }
-    const replica = replicaLabel(this.#limits, this.#labels);
+    const replica = replicaLabel(this.#limits, this.#job.labels);
     if (replica === undefined) return;
-    this.#labels.delete(replica);
     err(
-      `The label ${harmless(replica)} is left out, as distributors remove it from pushes. Import only one replica of the pair: the samples of both would be stored, and counted twice.`,
+      `The label ${harmless(replica)} is left out, as distributors remove it from pushes. Import only one replica of the pair.`,
     );
   }
 
   /** Newest first, so that recent dashboards work early. */
   #wantedBlocks(): SourceBlock[] {
     const { err } = this.#machine;
-    const labels = [...this.#labels].map(([name, value]) => `${name}=${JSON.stringify(value)}`);
+    const labels = [...this.#labelsOf().labels].map(
+      ([name, value]) => `${name}=${JSON.stringify(value)}`,
+    );
     err(
       labels.length > 0
         ? harmless(`External labels: ${labels.join(", ")}`)
@@ -218,6 +218,7 @@ export class Importer {
         const { uploaded, present } = finished.tally;
         const tally = { ...finished.tally, uploaded: 0, present: uploaded + present };
         this.#verdict.add(tally, finished.probes);
+        this.#countDeleted(block, tally.source);
       } else left.push(block);
     }
     const count = blocks.length - left.length;
@@ -250,20 +251,72 @@ export class Importer {
       throw new Refusal(`${lines}Nothing was uploaded. To import the rest, pass --skip-corrupt.`);
     }
     for (const text of corrupt) this.#verdict.lose(`Left out the corrupt block ${harmless(text)}`);
-    for (const head of heads) {
-      const spill = new Spill(scratch);
-      const log = new WalPartitions(head, spill);
-      this.#heads.push({ head, spill, log });
-      await log.read(this.#next(progress, logBytesOf(head)));
-      if (log.doubtful > 0) this.#verdict.lose(overlapText(head, log.doubtful));
-      if (log.damage !== undefined) this.#verdict.lose(damageText(head, log.damage, this.#nowMs));
-      else if (log.orphans > 0) {
-        this.#machine.err(
-          `warning: ${log.orphans} samples of the WAL belong to no series; Prometheus drops them too when it starts`,
-        );
-      }
+    for (const [block, { samples }] of this.#verified) this.#countDeleted(block, samples);
+    for (const source of heads) {
+      const head = new WalHead(source, scratch);
+      this.#heads.push(head);
+      await head.read(this.#next(progress, logBytesOf(source)), this.#verdict, this.#nowMs);
     }
     this.#checkOldest();
+    if (!this.#job.allowsOverlap) await refuseReplicas(this.#parts(), this.#queries);
+  }
+
+  #countDeleted({ meta, tombstones }: SourceBlock, samplesLeft: number): void {
+    if (tombstones !== undefined) this.#verdict.skip(DELETED, meta.stats.numSamples - samplesLeft);
+  }
+
+  /** The external labels of a block or of the WAL, and the replica's name if that is left out of them. */
+  #labelsOf(block?: SourceBlock): { labels: ExternalLabels; replica: string | undefined } {
+    // The API does not carry the external labels that Thanos gives a block.
+    const own = Object.entries(withoutOwnLabels(block?.meta.thanos?.labels ?? {}));
+    const labels = new Map([...own.filter(([, value]) => value !== ""), ...this.#job.labels]);
+    const name = this.#limits && replicaLabel(this.#limits, labels);
+    const replica = name && labels.get(name);
+    if (name !== undefined) labels.delete(name);
+    return { labels, replica };
+  }
+
+  #parts(): SourcePart[] {
+    const parts: SourcePart[] = [];
+    for (const [index, source] of this.#job.sources.entries()) {
+      const partOf = (block?: SourceBlock): Pick<SourcePart, "server" | "external"> => {
+        const { labels, replica } = this.#labelsOf(block);
+        if (replica !== undefined && this.#queries === undefined) {
+          throw new Refusal(
+            "Without queries, the import cannot tell whether the tenant has the other replica's samples. Pass --query-url, or else --allow-overlap.",
+          );
+        }
+        return { server: JSON.stringify([index, replica]), external: labels };
+      };
+      for (const block of source.blocks.filter((it) => this.#verified.has(it))) {
+        const { minTimeMs, maxTimeMs, compaction } = block.meta;
+        if (compaction.hints?.includes("from-out-of-order")) continue;
+        // Other blocks may have been backfilled, and are free to overlap.
+        const isScraped = source.head !== undefined || this.#labelsOf(block).replica !== undefined;
+        parts.push({
+          ...partOf(block),
+          name: block.directory,
+          range: { minTimeMs, maxTimeMs },
+          some: async () => {
+            this.#job.scratch.collectGarbage();
+            const lookup = new BlockLookup(block);
+            const targets = await lookup.some(COMPARED_SERIES, "up");
+            return targets.length === 0 && isScraped ? await lookup.some(COMPARED_SERIES) : targets;
+          },
+          timesOf: (labels, range) => new BlockLookup(block).timesOf(labels, range),
+        });
+      }
+      for (const head of this.#heads.filter((it) => it.source === source.head)) {
+        parts.push({
+          ...partOf(),
+          name: `${head.source.directory}/wal`,
+          range: head.range,
+          some: () => head.some(COMPARED_SERIES),
+          timesOf: (labels) => head.timesOf(labels),
+        });
+      }
+    }
+    return parts;
   }
 
   #next(progress: Progress, sizeBytes: number): OnProgress {
@@ -277,7 +330,7 @@ export class Importer {
   #checkOldest(): void {
     const oldestMs = minOf([
       ...this.#job.sources.flatMap(({ blocks }) => blocks.map(({ meta }) => meta.minTimeMs)),
-      ...this.#heads.map(({ log }) => log.minTimeMs),
+      ...this.#heads.map(({ range }) => range.minTimeMs),
     ]);
     if (oldestMs === Infinity && !this.#verdict.hasLosses) {
       throw new CommandError(
@@ -291,31 +344,25 @@ export class Importer {
   async #upload(resume: ResumeFile): Promise<void> {
     const { client, scratch, partBytesMax } = this.#job;
     const sender = new Sender({ nowMs: this.#nowMs, partBytesMax }, scratch, client);
-    const heads = this.#heads.map(({ head }) => head);
+    const heads = this.#heads.map(({ source }) => source);
     const sizeBytes = totalBytes([...this.#verified.keys()], heads);
     const progress = new Progress("Uploading", sizeBytes, this.#machine);
-    for (const { head, spill } of this.#heads) {
-      const onProgress = this.#next(progress, logBytesOf(head));
+    for (const head of this.#heads) {
+      const onProgress = this.#next(progress, logBytesOf(head.source));
       let source = 0;
-      const { tally, probes } = await sender.send(this.#labels, async (splitter) => {
-        const { keys } = spill;
-        for (const [index, key] of keys.entries()) {
-          for (const { labels, samples } of replayPartition(await spill.read(key))) {
-            source += samples.times.length;
-            splitter.addSamples(labels, samples);
-            if (splitter.needsFlush) await splitter.flush();
-          }
-          onProgress((index + 1) / keys.length);
-        }
+      const { tally, probes } = await sender.send(this.#labelsOf().labels, async (splitter) => {
+        const add = ({ labels, samples }: ReplayedSeries): Promise<void> | undefined => {
+          splitter.addSamples(labels, samples);
+          return splitter.needsFlush ? splitter.flush() : undefined;
+        };
+        source = await head.replay(add, onProgress, this.#verdict);
       });
       this.#verdict.add({ ...tally, source }, probes);
-      await spill.clear();
+      await head.close();
     }
     for (const [block, { samples }] of this.#verified) {
       const onProgress = this.#next(progress, sizeBytesOf(block));
-      // The API does not carry the external labels that Thanos gives a block.
-      const own = Object.entries(withoutOwnLabels(block.meta.thanos?.labels ?? {}));
-      const labels = new Map([...own.filter(([, value]) => value !== ""), ...this.#labels]);
+      const { labels } = this.#labelsOf(block);
       const sent = await sender.send(labels, (splitter) => splitBlock(block, splitter, onProgress));
       const tally = { ...sent.tally, source: samples };
       this.#verdict.add(tally, sent.probes);

@@ -19,8 +19,13 @@ export function damageText({ directory }: SourceHead, damage: WalDamage, nowMs: 
 ${snapshotCure(directory)}`;
 }
 
-export function overlapText({ directory, minTimeMs }: SourceHead, samples: number): string {
-  return `Left out ${samples} samples of the WAL up to ${secondText(minTimeMs)}: a block with backfilled data overlaps them, so they cannot be told from deleted ones.
+export function overlapText({ directory }: SourceHead, samples: number, untilMs: number): string {
+  return `Left out ${samples} samples of the WAL up to ${secondText(untilMs)}: a merged block covers their time but lacks them, so they cannot be told from deleted ones.
+${snapshotCure(directory)}`;
+}
+
+export function orphanText({ directory }: SourceHead, samples: number): string {
+  return `Left out ${samples} samples of the WAL, which lacks the labels of their series. Prometheus drops them too when it starts.
 ${snapshotCure(directory)}`;
 }
 

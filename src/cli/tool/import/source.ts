@@ -21,8 +21,6 @@ import { some } from "../table.ts";
 
 const ATTEMPTS = 3;
 const SEARCHED_ENTRIES_MAX = 200;
-/** Divides any usual --storage.tsdb.min-block-duration. */
-const CUT_UNIT_MS = 60_000;
 
 export interface SourceBlock extends BlockFiles {
   readonly directory: string;
@@ -36,10 +34,11 @@ export interface SourceHead {
   readonly wal: LogSegments;
   /** The log of out-of-order samples. */
   readonly wbl: LogSegments;
-  /** Earlier samples of the WAL are in blocks, where they may have been deleted since. */
-  readonly minTimeMs: number;
-  /** From here to `minTimeMs` they may as well be in no block. */
-  readonly doubtfulFromMs: number;
+  /** How many of the first entries of `wal` are its checkpoint. */
+  readonly checkpointLength: number;
+  /** An agent has only a WAL, with its out-of-order samples in it. */
+  readonly isAgent: boolean;
+  readonly blocks: readonly SourceBlock[];
 }
 
 export interface Source {
@@ -99,8 +98,10 @@ class Opener {
     const names = await this.#files.list(directory);
     if (!hasData(names)) throw new CommandError(await this.#whyNoData(directory));
     // In this order, the WAL has the series of every out-of-order sample.
-    const wbl = names.includes("wbl") ? await this.#openLog(`${directory}/wbl`) : [];
-    const wal = names.includes("wal") ? await this.#openLog(`${directory}/wal`) : [];
+    const wbl = names.includes("wbl") ? (await this.#openLog(`${directory}/wbl`)).segments : [];
+    const { segments: wal, checkpointLength } = names.includes("wal")
+      ? await this.#openLog(`${directory}/wal`)
+      : { segments: [], checkpointLength: 0 };
     if (wal.length === 0 && names.includes("chunks_head")) {
       const chunks = await this.#files.list(`${directory}/chunks_head`);
       if (chunks.length > 0) wal.push(`${directory} has chunks_head, but no WAL with their series`);
@@ -128,7 +129,9 @@ class Opener {
         replaced.delete(meta.ulid);
     }
     const blocks = all.filter(({ meta }) => !replaced.has(meta.ulid));
-    const head = wal.length > 0 ? { directory, wal, wbl, ...headStart(all) } : undefined;
+    const isAgent = !names.some((name) => name === "chunks_head" || name === "wbl" || isUlid(name));
+    const hasLogs = wal.length + wbl.length > 0;
+    const head = hasLogs ? { directory, wal, wbl, checkpointLength, isAgent, blocks } : undefined;
     return { blocks, damaged, head, close: () => this.close() };
   }
 
@@ -152,12 +155,17 @@ class Opener {
   }
 
   /** The last checkpoint, and the segments after it. */
-  async #openLog(directory: string): Promise<(ByteSource | string)[]> {
+  async #openLog(
+    directory: string,
+  ): Promise<{ segments: (ByteSource | string)[]; checkpointLength: number }> {
     const unreadable = (error: unknown): string => whyUnreadable(directory, error);
     const names = await this.#files.list(directory).catch(unreadable);
-    if (typeof names === "string") return [names];
+    if (typeof names === "string") return { segments: [names], checkpointLength: 0 };
     const checkpoint = numbered(names, /^checkpoint\.(\d+)$/).at(-1);
-    const segments = checkpoint ? await this.#openLog(`${directory}/${checkpoint.name}`) : [];
+    const segments = checkpoint
+      ? (await this.#openLog(`${directory}/${checkpoint.name}`)).segments
+      : [];
+    const checkpointLength = segments.length;
     let last = checkpoint?.number;
     for (const { name, number } of numbered(names, /^(\d+)$/)) {
       if (last !== undefined && number <= last) continue;
@@ -167,7 +175,7 @@ class Opener {
       segments.push(await this.#openFile(`${directory}/${name}`).catch(unreadable));
       last = number;
     }
-    return segments;
+    return { segments, checkpointLength };
   }
 
   async #whyNoData(directory: string): Promise<string> {
@@ -191,25 +199,6 @@ class Opener {
         : "name Prometheus' --storage.tsdb.path, a snapshot or a block";
     return `${directory} has neither blocks nor a WAL; ${hint}`;
   }
-}
-
-/** Prometheus cuts blocks from its head at round times. A backfilled block ends just after its last sample, and takes nothing from the head. */
-function headStart(
-  blocks: readonly SourceBlock[],
-): Pick<SourceHead, "minTimeMs" | "doubtfulFromMs"> {
-  let [cutMs, unknownMs] = [-Infinity, -Infinity];
-  for (const { meta } of blocks) {
-    const { hints = [], parents = [], sources } = meta.compaction;
-    // These hold out-of-order samples or only some series.
-    if (hints.some((hint) => hint.startsWith("from-"))) continue;
-    for (const { maxTimeMs } of [meta, ...parents]) {
-      if (maxTimeMs % CUT_UNIT_MS === 0) cutMs = Math.max(cutMs, maxTimeMs);
-    }
-    // Merged more than once: the ends of its first blocks are no longer recorded.
-    if (sources.length > Math.max(1, parents.length))
-      unknownMs = Math.max(unknownMs, meta.maxTimeMs);
-  }
-  return { minTimeMs: Math.max(cutMs, unknownMs), doubtfulFromMs: cutMs };
 }
 
 function hasData(names: readonly string[]): boolean {

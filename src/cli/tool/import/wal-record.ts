@@ -1,4 +1,4 @@
-/** Decodes the records of Prometheus' WAL, up to those of 3.14. Start timestamps, exemplars and metadata are not imported. */
+/** Decodes the records of Prometheus' WAL, up to those of 3.17. Start timestamps, exemplars and metadata are not imported. */
 
 import { ByteReader } from "../../../base/byte-reader.ts";
 import { CorruptionError } from "../../../base/errors.ts";
@@ -17,6 +17,8 @@ export interface RecordVisitor {
   float(ref: number, timeMs: number, bytes: Uint8Array, at: number): void;
   histogram(ref: number, timeMs: number, histogram: Histogram): void;
   tombstone(ref: number, minTimeMs: number, maxTimeMs: number): void;
+  /** Begins a checkpoint: the time before which it has dropped samples. */
+  truncation(timeMs: number): void;
 }
 
 const TYPE = {
@@ -33,6 +35,7 @@ const TYPE = {
   floatsV2: 11,
   histogramsV2: 12,
   floatHistogramsV2: 13,
+  minValidTime: 14,
 } as const;
 
 /** Lower markers say that a sample has no start timestamp, or that of the one before. */
@@ -44,6 +47,7 @@ export function decodeRecord(
   where: { file: string; offsetBytes: number },
   visitor: RecordVisitor,
 ): void {
+  if (bytes.length === 0) return;
   const reader = new RecordReader(bytes, where);
   const float = (ref: number, timeMs: number): void => {
     reader.skip(8);
@@ -73,6 +77,8 @@ export function decodeRecord(
       return reader.samplesV2(histogram(false));
     case TYPE.floatHistogramsV2:
       return reader.samplesV2(histogram(true));
+    case TYPE.minValidTime:
+      return visitor.truncation(reader.int64());
     case TYPE.exemplars:
     case TYPE.mmapMarkers:
     case TYPE.metadata:
@@ -96,6 +102,10 @@ class RecordReader extends ByteReader {
     throw new CorruptionError(message, this.#where);
   }
 
+  int64(): number {
+    return (this.uint32() | 0) * 2 ** 32 + this.uint32();
+  }
+
   labels(): Uint8Array {
     const begin = this.at;
     for (let left = 2 * this.uvarint(); left > 0; left--) this.skip(this.uvarint());
@@ -105,7 +115,7 @@ class RecordReader extends ByteReader {
   samples(readValue: (ref: number, timeMs: number) => void): void {
     if (this.left === 0) return;
     const ref = this.uint64();
-    const timeMs = (this.uint32() | 0) * 2 ** 32 + this.uint32();
+    const timeMs = this.int64();
     while (this.left > 0) readValue(ref + this.varint(), timeMs + this.varint());
   }
 

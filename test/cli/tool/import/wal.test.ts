@@ -1,84 +1,12 @@
 /** What the Prometheus of e2e/import.e2e.ts cannot be made to write: newer records, and damage. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ByteWriter } from "../../../../src/base/byte-writer.ts";
+import type { ByteWriter } from "../../../../src/base/byte-writer.ts";
 import { decodeRecord } from "../../../../src/cli/tool/import/wal-record.ts";
-import { crc32c } from "../../../../src/kernel/host/crc32c.ts";
 import type { Histogram } from "../../../../src/model/histogram.ts";
 import { STALE_BITS } from "../../../../src/wire/histogram.ts";
-import { asText, HOUR_MS, NOW_MS, Rig } from "./fixture.ts";
-
-const PAGE_BYTES = 32 << 10;
-/** 06:00. */
-const START_MS = NOW_MS - 6 * HOUR_MS;
-
-function record(type: number, fill: (writer: ByteWriter) => void): Uint8Array {
-  const writer = new ByteWriter();
-  writer.byte(type);
-  fill(writer);
-  return writer.written;
-}
-
-function double(value: number | bigint): Uint8Array {
-  const bytes = Buffer.alloc(8);
-  if (typeof value === "bigint") bytes.writeBigUInt64BE(value);
-  else bytes.writeDoubleBE(value);
-  return bytes;
-}
-
-function series(ref: number, name: string): Uint8Array {
-  return record(1, (writer) => {
-    writer.uint64(ref);
-    writer.uvarint(1);
-    for (const text of ["__name__", name]) {
-      writer.uvarint(text.length);
-      writer.append(Buffer.from(text));
-    }
-  });
-}
-
-function floats(ref: number, samples: readonly (readonly [number, number])[]): Uint8Array {
-  return record(2, (writer) => {
-    writer.uint64(1000);
-    writer.uint64(START_MS);
-    for (const [timeMs, value] of samples) {
-      writer.varint(ref - 1000);
-      writer.varint(timeMs - START_MS);
-      writer.append(double(value));
-    }
-  });
-}
-
-function tombstone(ref: number, minTimeMs: number, maxTimeMs: number): Uint8Array {
-  return record(3, (writer) => {
-    writer.uint64(ref);
-    writer.varint(minTimeMs);
-    writer.varint(maxTimeMs);
-  });
-}
-
-function segment(...records: readonly Uint8Array[]): Uint8Array {
-  const writer = new ByteWriter();
-  for (const bytes of records) {
-    for (let at = 0; at < bytes.length;) {
-      const room = PAGE_BYTES - (writer.length % PAGE_BYTES);
-      if (room <= 7) {
-        writer.zeros(room);
-        continue;
-      }
-      const part = bytes.subarray(at, at + room - 7);
-      const isLast = at + part.length === bytes.length;
-      writer.byte(at === 0 ? (isLast ? 1 : 2) : isLast ? 4 : 3);
-      writer.uint16(part.length);
-      writer.uint32(crc32c(part));
-      writer.append(part);
-      at += part.length;
-    }
-  }
-  return writer.written;
-}
-
-const at = (hours: number, value = hours): [number, number] => [START_MS + hours * HOUR_MS, value];
+import { asText, Rig } from "./fixture.ts";
+import { at, double, floats, record, START_MS, segment, series, tombstone } from "./wal-files.ts";
 
 test("the WAL is replayed as Prometheus does, up to a record that is still being written", async () => {
   const rig = new Rig();
@@ -114,35 +42,139 @@ const parent = (name: string, maxTimeMs: number) => ({
 });
 const [CUT, BACKFILLED] = [parent("1", at(2)[0]), parent("2", at(3.5)[0] + 1)];
 
-/** The sample at 1 h was in the head's last block, and was deleted there. */
+/** The samples at 1 h were in the head's last block, where that of `a` was deleted. */
 async function rigWithDeletedSample(): Promise<Rig> {
   const rig = new Rig();
-  await rig.write("data/wal/00000000", segment(series(1, "a"), floats(1, [at(1), at(3), at(4)])));
+  const records = [
+    series(1, "a"),
+    series(2, "b"),
+    floats(2, [at(1)]),
+    floats(1, [at(1), at(3), at(4)]),
+  ];
+  await rig.write("data/wal/00000000", segment(...records));
   return rig;
 }
 
+const B = [{ __name__: "b" }, [at(1)]] as const;
+const RULE = [{ __name__: "rule" }, [at(3.5)]] as const;
+const mergeOf = (...parents: ReturnType<typeof parent>[]) => ({
+  level: 2,
+  parents,
+  sources: parents.map(({ ulid }) => ulid),
+});
+
+async function importedA(rig: Rig): Promise<unknown> {
+  const { code, text } = await rig.run("data");
+  assert.equal(code, 0, text);
+  return (await rig.stored()).series["__name__=a"];
+}
+
 test("a backfilled block hides no samples of the head, and deleted ones stay deleted", async () => {
-  for (const isMerged of [false, true]) {
+  const sources = ["3", "4", "5"].map((name) => name.repeat(26));
+  const twice = { level: 3, parents: [parent("3", at(0)[0]), BACKFILLED], sources };
+  for (const merged of [undefined, mergeOf(CUT, BACKFILLED), twice]) {
     const rig = await rigWithDeletedSample();
-    const parents = [CUT, BACKFILLED];
-    const merged = { level: 2, parents, sources: parents.map(({ ulid }) => ulid) };
-    if (!isMerged) await rig.block(1, [[{ __name__: "b" }, [at(0)]]], {}, CUT.maxTimeMs);
-    await rig.block(2, [[{ __name__: "rule" }, [at(3.5)]]], isMerged ? merged : {});
-    const { code, text } = await rig.run("data");
-    assert.equal(code, 0, text);
-    assert.deepEqual((await rig.stored()).series["__name__=a"], asText([at(3), at(4)]));
+    if (merged === undefined) await rig.block(1, [B], {}, CUT.maxTimeMs);
+    await rig.block(7, merged ? [B, RULE] : [RULE], merged);
+    assert.deepEqual(await importedA(rig), asText([at(3), at(4)]));
   }
 });
 
-test("samples that a block of unknown origin hides are named as left out", async () => {
+test("a block that ends at a round time is not the head's cut for that alone", async () => {
+  const late = (hours: number) => mergeOf(parent("3", at(hours)[0]), parent("4", at(hours)[0]));
+  for (const [compaction, endHours, lastHours] of [
+    // Out-of-order blocks that were merged, and end after the head or just before its end.
+    [late(6), 6, 4],
+    [late(4), 4, 4.5],
+    // A block of another server.
+    [{}, 4, 5.5],
+  ] as const) {
+    const rig = await rigWithDeletedSample();
+    await rig.write("data/wal/00000001", segment(floats(2, [at(lastHours)])));
+    await rig.block(1, [B], {}, CUT.maxTimeMs);
+    await rig.block(7, [[{ __name__: "a" }, [at(2.5)]]], compaction, at(endHours)[0]);
+    assert.deepEqual(await importedA(rig), asText([at(2.5), at(3), at(4)]));
+  }
+});
+
+test("samples that a merged block may have lost by a deletion are named as left out", async () => {
   const rig = await rigWithDeletedSample();
-  const sources = ["3", "4", "5"].map((name) => name.repeat(26));
-  const compaction = { level: 3, parents: [CUT, BACKFILLED], sources };
-  await rig.block(2, [[{ __name__: "rule" }, [at(3.5)]]], compaction);
+  await rig.block(7, [RULE], mergeOf(CUT, BACKFILLED));
   const { code, text } = await rig.run("data");
   assert.equal(code, 1, text);
-  assert.match(text, /Left out 1 samples of the WAL up to 2024-10-04T09:30:00Z.*snapshot/s);
-  assert.deepEqual((await rig.stored()).series["__name__=a"], asText([at(4)]));
+  assert.match(text, /Left out 2 samples of the WAL up to 2024-10-04T08:00:00Z.*snapshot/s);
+  assert.deepEqual((await rig.stored()).series["__name__=a"], asText([at(3), at(4)]));
+});
+
+test("a deletion before the head's cut does not hide samples that came late after it", async () => {
+  const rig = await rigWithDeletedSample();
+  await rig.block(1, [B], {}, CUT.maxTimeMs);
+  await rig.write(
+    "data/wal/00000001",
+    segment(tombstone(1, at(0)[0], at(1.5)[0]), tombstone(1, at(3)[0], at(3.5)[0])),
+  );
+  await rig.write("data/wbl/00000000", segment(floats(1, [at(0.5)])));
+  const { text } = await rig.run("data");
+  assert.match(
+    text,
+    /1 samples that were deleted.*2 samples of the WAL .* moved to blocks.*counts match/s,
+  );
+  assert.deepEqual((await rig.stored()).series["__name__=a"], asText([at(0.5), at(4)]));
+});
+
+test("a checkpoint's minimum time is a server's cut, but not an agent's", async () => {
+  for (const isAgent of [false, true]) {
+    const rig = new Rig();
+    const minValidTime = record(14, (writer) => writer.uint64(at(2)[0]));
+    const checkpoint = segment(minValidTime, series(1, "a"), floats(1, [at(2, 0)]));
+    await rig.write("data/wal/checkpoint.00000000/00000000", checkpoint);
+    await rig.write("data/wal/00000001", segment(floats(1, [at(1), at(3), at(2.5)])));
+    if (!isAgent) await rig.disk.makeDirectory("data/chunks_head");
+    const expected = isAgent ? [at(1), at(2, 0), at(2.5), at(3)] : [at(2, 0), at(3)];
+    assert.deepEqual(await importedA(rig), asText(expected));
+  }
+});
+
+test("the zeros in an agent's checkpoint from memory are not samples", async () => {
+  const rig = new Rig();
+  const checkpoint = segment(
+    series(1, "a"),
+    floats(1, [at(2, 0)]),
+    series(2, "b"),
+    floats(2, [at(0, 0)]),
+  );
+  await rig.write("data/wal/checkpoint.00000000/00000000", checkpoint);
+  await rig.write("data/wal/00000001", segment(floats(1, [at(1), at(2), at(3)])));
+  await importedA(rig);
+  assert.deepEqual((await rig.stored()).series, { "__name__=a": asText([at(1), at(2), at(3)]) });
+});
+
+test("a series that comes back while it is evicted keeps its new samples", async () => {
+  const rig = new Rig();
+  await rig.block(1, [[{ __name__: "a" }, [at(1)]]], { hints: ["from-stale-series"] });
+  const before = [series(1, "a"), floats(1, [at(1)]), series(2, "a"), floats(2, [at(2)])];
+  await rig.write(
+    "data/wal/00000000",
+    segment(...before, tombstone(1, -(2 ** 63), 2 ** 63), floats(2, [at(3)])),
+  );
+  assert.deepEqual(await importedA(rig), asText([at(1), at(2), at(3)]));
+});
+
+test("a sample may precede its series, and one without any is a loss", async () => {
+  const rig = new Rig();
+  await rig.write(
+    "data/wal/00000000",
+    segment(floats(1, [at(1)]), series(1, "a"), floats(1, [at(2)])),
+  );
+  assert.deepEqual(await importedA(rig), asText([at(1), at(2)]));
+
+  await rig.write("data/wal/00000001", segment(floats(2, [at(3)])));
+  await rig.write("data/wal/00000002", segment(series(2, "after_a_restart")));
+  await rig.write("data/wbl/00000000", segment(floats(3, [at(0)])));
+  const { code, text } = await rig.run("data");
+  assert.equal(code, 1, text);
+  assert.match(text, /Left out 2 samples of the WAL, which lacks the labels/);
+  assert.doesNotMatch(text, /The counts match/);
 });
 
 for (const [name, middle, reason] of [
@@ -188,6 +220,7 @@ test("records with start timestamps, custom buckets and staleness markers are de
       {
         series: () => assert.fail(),
         tombstone: () => assert.fail(),
+        truncation: () => assert.fail(),
         float: (ref, timeMs, data, offset) => {
           assert.equal(Buffer.from(data).readBigUInt64BE(offset), STALE_BITS);
           seen.push([ref, timeMs]);
