@@ -64,7 +64,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
   },
   tools: {
     paths: ["src/cli/"],
-    tests: "backup block cluster-operations import-url ruler-backfill",
+    tests: "backup block cluster-operations import-generated import-url ruler-backfill",
   },
   manual: {
     paths: [

@@ -1,12 +1,12 @@
 /** `muninn tool import` against `promtool tsdb dump`, on directories that a real Prometheus makes of seeded operations. */
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
+import { hash } from "node:crypto";
 import { mkdir, readdir, readFile, rename, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
 import { promisify } from "node:util";
 import { request } from "undici";
-import { SeededRandom } from "../src/base/random.ts";
 import { temporaryFolder } from "./harness/folder.ts";
 import { LAUNCHER } from "./harness/launcher.ts";
 import { Muninn } from "./harness/muninn.ts";
@@ -21,7 +21,7 @@ const MINUTE_MS = 60_000;
 const RANGE_MS = 120 * MINUTE_MS;
 const IDS = ["0", "1", "2", "3"];
 const STEPS = 24;
-const SEED = Number(process.env["SEED"] ?? 4);
+const SEED = Number(process.env["SEED"] ?? 1);
 const RUNS = Number(process.env["RUNS"] ?? 2);
 
 async function call(url: string, body?: Uint8Array): Promise<string> {
@@ -58,8 +58,9 @@ async function blocksAfter(directory: string, cutMs: number) {
 
 /** Returns the head's cut. */
 async function generate(folder: string, seed: number): Promise<number> {
-  const random = new SeededRandom(seed);
-  const below = (limit: number): number => Math.floor(random.float() * limit);
+  let draws = 0;
+  const below = (limit: number): number =>
+    hash("sha256", `${seed} ${draws++}`, "buffer").readUInt32BE() % limit;
   const start = (): Promise<Prometheus> =>
     Prometheus.start({
       folder,
