@@ -44,7 +44,7 @@ export async function connect(
   if (replica === undefined) return { queries, limits, labels };
   labels.delete(replica);
   err(
-    `The label ${harmless(replica)} is left out, as distributors remove it from pushes. Import only one replica of the pair: the samples of both would be stored, and counted twice.`,
+    `The label ${harmless(replica)} is left out, as distributors remove it from pushes. Import only one replica of the pair.`,
   );
   return { queries, limits, labels };
 }

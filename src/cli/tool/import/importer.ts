@@ -14,21 +14,16 @@ import {
   splitBlock,
   verifyBlock,
 } from "./block-series.ts";
+import { connect } from "./destination.ts";
 import type { ExternalLabels } from "./external-labels.ts";
 import { Progress } from "./progress.ts";
 import type { QueryClient } from "./query-client.ts";
-import { refuseReplicas, type SourcePart } from "./replica-check.ts";
+import { refuseReplicas, type SourcePart, UNCHECKED_REPLICA } from "./replica-check.ts";
 import { ResumeFile } from "./resume-file.ts";
 import { Sender } from "./sender.ts";
 import type { Source, SourceBlock, SourceHead } from "./source.ts";
 import type { Scratch } from "./spill.ts";
-import {
-  expiryMs,
-  limitWarnings,
-  replicaLabel,
-  TENANT_LIMITS,
-  type TenantLimits,
-} from "./tenant-limits.ts";
+import { expiryMs, limitWarnings, replicaLabel, type TenantLimits } from "./tenant-limits.ts";
 import { Refusal, type UploadClient } from "./upload-client.ts";
 import { Verdict } from "./verdict.ts";
 import { DELETED, WalHead } from "./wal-head.ts";
@@ -151,28 +146,8 @@ export class Importer {
   }
 
   async #connect(): Promise<void> {
-    const { err } = this.#machine;
-    await this.#job.client.connect();
-    this.#queries = await this.#job.connectQueries();
-    const answer = await this.#job.client.limits();
-    this.#limits = "json" in answer ? TENANT_LIMITS.safeParse(answer.json).data : undefined;
-    if (this.#limits === undefined) {
-      const reason = "problem" in answer ? answer.problem : "they are not Muninn's";
-      err(
-        `warning: cannot read the tenant's limits at /api/v1/user_limits (${reason}), so check yourself that its retention keeps this history`,
-      );
-      if (this.#job.labels.has("__replica__")) {
-        err(
-          "warning: without the limits, the label __replica__ is kept. If the tenant has accept_ha_samples, pass --external-label=__replica__=, or this history will not join its live series",
-        );
-      }
-      return;
-    }
-    const replica = replicaLabel(this.#limits, this.#job.labels);
-    if (replica === undefined) return;
-    err(
-      `The label ${harmless(replica)} is left out, as distributors remove it from pushes. Import only one replica of the pair.`,
-    );
+    const { queries, limits } = await connect(this.#job, this.#machine);
+    [this.#queries, this.#limits] = [queries, limits];
   }
 
   /** Newest first, so that recent dashboards work early. */
@@ -282,9 +257,7 @@ export class Importer {
       const partOf = (block?: SourceBlock): Pick<SourcePart, "server" | "external"> => {
         const { labels, replica } = this.#labelsOf(block);
         if (replica !== undefined && this.#queries === undefined) {
-          throw new Refusal(
-            "Without queries, the import cannot tell whether the tenant has the other replica's samples. Pass --query-url, or else --allow-overlap.",
-          );
+          throw new Refusal(UNCHECKED_REPLICA);
         }
         return { server: JSON.stringify([index, replica]), external: labels };
       };

@@ -17,6 +17,8 @@ import { Refusal } from "./upload-client.ts";
 const DAY_MS = 86_400_000;
 /** One or two are a gap that the other side fills, or a failover. */
 const ALTERNATIONS_MIN = 3;
+export const UNCHECKED_REPLICA =
+  "Without queries, the import cannot tell whether the tenant has the other replica's samples. Pass --query-url, or else --allow-overlap.";
 const OVERRIDE = "To store both all the same, pass --allow-overlap.";
 
 /** A block or a WAL. */
@@ -98,7 +100,7 @@ Import only one server of a pair, the one that /distributor/ha_tracker shows as 
 }
 
 /** As in remote write, the series' own label wins. */
-function withExternal(labels: Labels, external: ExternalLabels): Labels {
+export function withExternal(labels: Labels, external: ExternalLabels): Labels {
   const all = new Map([...external, ...labels.map(({ name, value }) => [name, value] as const)]);
   return [...all]
     .map(([name, value]) => ({ name, value }))

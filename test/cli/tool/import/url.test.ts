@@ -177,10 +177,33 @@ test("a replica's label is removed as from pushes, and a second replica is refus
   ];
   const rig = rigWith([of("a"), of("b")]);
   await assertStopped(rig, /--match='\{__replica__!="b"\}'/, SOURCE);
+  const other = rigWith(["1", "2"].map((id) => [{ __name__: "up", id }, since(3, 1)]));
+  await assertStopped(
+    other,
+    /The label id is removed, .* both "1" and "2"/,
+    SOURCE,
+    "--external-label=id=",
+  );
   const flags = ['--match={__replica__="a"}', "--external-label=old=", "--external-label=new=y"];
   assert.equal((await rig.run(SOURCE, ...flags)).code, 0);
   rig.series = [[{ __name__: "up", cluster: "eu", new: "y" }, since(3, 1)]];
   assert.deepEqual((await rig.stored()).series, rig.expected);
+});
+
+test("the second server of a pair is refused, unless overlaps are allowed", async () => {
+  const scrapes = (offsetMs: number): SourceSeries[] => [
+    [
+      { __name__: "up" },
+      Array.from({ length: 9 }, (_, i) => [NOW_MS - HOUR_MS + 15_000 * i + offsetMs, 1]),
+    ],
+  ];
+  const rig = rigWith(scrapes(0));
+  await assertImported(rig, SOURCE, "--start=1d");
+  await assertImported(rig, SOURCE, "--start=1d");
+  rig.series = scrapes(7000);
+  await assertStopped(rig, /alternate with those in the tenant/, SOURCE, "--start=1d");
+  assert.equal((await rig.stored()).metas.length, 1);
+  assert.equal((await rig.run(SOURCE, "--start=1d", "--allow-overlap")).code, 0);
 });
 
 test("a range, the retention and a dry run limit what is uploaded", async () => {

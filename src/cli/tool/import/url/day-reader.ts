@@ -5,6 +5,7 @@ import { secondText } from "../../../../base/time-text.ts";
 import type { Matcher } from "../../../../model/matchers.ts";
 import type { ReadQuestion } from "../../../../wire/remote-read.ts";
 import { CommandError, type CommandMachine } from "../../../command.ts";
+import type { SeriesTimes } from "../block-lookup.ts";
 import type { DaySplitter } from "../day-splitter.ts";
 import { RETRIES_MS } from "../upload-client.ts";
 import { DAY_MS, everyName, halvesOf, type Piece, questionOf, WHOLE_DAY } from "./pieces.ts";
@@ -64,11 +65,12 @@ export class DayReader {
     }
   }
 
-  /** Without a splitter, it only counts. */
+  /** Without a splitter, it only counts. `check` may refuse a response before it is passed on. */
   async read(
     day: TimeRange,
     splitter: DaySplitter | undefined,
     onProgress: (share: number) => void,
+    check?: (examples: readonly SeriesTimes[]) => Promise<void>,
   ): Promise<SourceCounts> {
     const pieces = this.#pieces;
     const sum = { samples: 0, repeated: 0, conflicting: 0 };
@@ -87,6 +89,7 @@ export class DayReader {
         continue;
       }
       this.#failures = 0;
+      await check?.(this.#spool.examples);
       const done = at++;
       const counts = await this.#spool.replay(splitter, (share) =>
         onProgress((done + share) / pieces.length),

@@ -5,42 +5,49 @@ import { harmless } from "../../table.ts";
 import type { PairLabels } from "../tenant-limits.ts";
 import { Refusal } from "../upload-client.ts";
 
+interface LabelOptions {
+  readonly removedLabels: ReadonlySet<string>;
+  readonly allowsOverlap: boolean;
+}
+
 export class SeriesLabels {
-  readonly #removed: ReadonlySet<string>;
+  readonly #options: LabelOptions;
   readonly #pair: PairLabels | undefined;
   /** By cluster. */
   readonly replicas = new Map<string, string>();
+  /** By the name of a removed label. */
+  readonly #values = new Map<string, string>();
 
   /** `pair`: if distributors remove the tenant's replica label. */
-  constructor(removed: ReadonlySet<string>, pair: PairLabels | undefined) {
-    this.#removed = removed;
+  constructor(options: LabelOptions, pair: PairLabels | undefined) {
+    this.#options = options;
     this.#pair = pair;
   }
 
-  write(labels: readonly Label[], output: ByteWriter): void {
-    const replica = this.#replicaLabel(labels);
-    const kept = labels.filter(
-      ({ name, value }) => value !== "" && name !== replica && !this.#removed.has(name),
-    );
+  /** Returns the labels that it wrote. Throws a Refusal if removing one could mix two replicas. */
+  write(labels: readonly Label[], output: ByteWriter): Label[] {
+    const cluster = this.#pair === undefined ? "" : labelValue(labels, this.#pair.cluster);
+    const kept = labels.filter(({ name, value }) => {
+      if (value === "") return false;
+      const isReplica = cluster !== "" && name === this.#pair?.replica;
+      if (!isReplica && !this.#options.removedLabels.has(name)) return true;
+      const first = isReplica
+        ? this.replicas.getOrInsert(cluster, value)
+        : this.#values.getOrInsert(name, value);
+      if (first === value || this.#options.allowsOverlap) return false;
+      const [one, other] = [JSON.stringify(first), JSON.stringify(value)];
+      throw new Refusal(
+        harmless(
+          `The label ${name} is removed, and the source has it with both ${one} and ${other}. The scrapes of an HA pair would be counted twice. Leave one out with --match='{${name}!=${other}}', or pass --allow-overlap.`,
+        ),
+      );
+    });
     output.uvarint(kept.length);
     for (const { name, value } of kept) {
       writeText(name, output);
       writeText(value, output);
     }
-  }
-
-  #replicaLabel(labels: readonly Label[]): string | undefined {
-    if (this.#pair === undefined || this.#removed.has(this.#pair.replica)) return undefined;
-    const name = this.#pair.replica;
-    const [cluster, replica] = [labelValue(labels, this.#pair.cluster), labelValue(labels, name)];
-    if (cluster === "" || replica === "") return undefined;
-    const first = this.replicas.getOrInsert(cluster, replica);
-    if (first === replica) return name;
-    throw new Refusal(
-      harmless(
-        `The source has the replicas ${JSON.stringify(first)} and ${JSON.stringify(replica)} of the HA cluster ${JSON.stringify(cluster)}, whose scrapes would be counted twice. Leave one out: --match='{${name}!=${JSON.stringify(replica)}}'`,
-      ),
-    );
+    return kept;
   }
 }
 

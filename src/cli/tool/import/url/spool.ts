@@ -2,7 +2,7 @@
 import { ByteWriter } from "../../../../base/byte-writer.ts";
 import type { TimeRange } from "../../../../base/time-range.ts";
 import type { EncodedChunk } from "../../../../kernel/host/chunk-kernel.ts";
-import { formatLabels } from "../../../../model/labels.ts";
+import { formatLabels, type Label, labelValue, METRIC_NAME } from "../../../../model/labels.ts";
 import { emptySeriesSet, isSampleEncoding } from "../../../../storage/encoded-series.ts";
 import { chunkSampleCount } from "../../../../tsdb/block/chunk-writer.ts";
 import { rankAt, SampleCodec, type Samples } from "../../../../tsdb/block/sample-codec.ts";
@@ -10,6 +10,7 @@ import { SectionReader } from "../../../../tsdb/block/section-reader.ts";
 import type { ReadChunk } from "../../../../wire/remote-read.ts";
 import { CommandError } from "../../../command.ts";
 import { harmless } from "../../table.ts";
+import type { SeriesTimes } from "../block-lookup.ts";
 import type { DaySplitter } from "../day-splitter.ts";
 import { type Scratch, Spill } from "../spill.ts";
 import type { RemoteSeries } from "./protocol.ts";
@@ -19,6 +20,9 @@ import { tooLarge } from "./source-client.ts";
 export const SPOOL_BYTES_MAX = 2 ** 31;
 /** What is read back at a time. */
 const GROUP_BYTES = 4 << 20;
+/** Of the first series of a response, and as many of `up`, which every scrape has. */
+const EXAMPLES = 2;
+const FILE = "the import's temporary file";
 
 export interface SourceCounts {
   samples: number;
@@ -41,6 +45,8 @@ export class Spool {
     chunkByteLengths: new Uint32Array(1),
   };
   #sizeBytes = 0;
+  /** A few series that stand for all, in the search for another replica's samples. */
+  examples: SeriesTimes[] = [];
 
   constructor(scratch: Scratch, labels: SeriesLabels) {
     this.#scratch = scratch;
@@ -53,13 +59,14 @@ export class Spool {
     const entry = this.#entry;
     for (const series of all) {
       entry.length = 0;
-      this.#labels.write(series.labels, entry);
+      const labels = this.#labels.write(series.labels, entry);
       entry.insertLength(0);
       const labelsEnd = entry.length;
       if ("samples" in series) this.#writeSamples(this.#distinct(series.samples, range));
       else for (const chunk of series.chunks) this.#writeWithin(chunk, range, series);
       if (entry.length === labelsEnd) continue;
       entry.insertLength(labelsEnd);
+      this.#noteExample(labels, labelsEnd);
       this.#spill.append(Math.floor(this.#sizeBytes / GROUP_BYTES), entry);
       this.#sizeBytes += entry.length;
     }
@@ -77,11 +84,7 @@ export class Spool {
     const { keys } = this.#spill;
     for (const [index, key] of keys.entries()) {
       if (splitter === undefined) break;
-      const reader = new SectionReader(
-        await this.#spill.read(key),
-        "the import's temporary file",
-        0,
-      );
+      const reader = new SectionReader(await this.#spill.read(key), FILE, 0);
       while (reader.left > 0) {
         splitter.addChunks(reader.take(reader.uvarint()), readChunks(reader));
         if (splitter.needsFlush) await splitter.flush();
@@ -95,7 +98,17 @@ export class Spool {
   async clear(): Promise<void> {
     this.#counts = { samples: 0, repeated: 0, conflicting: 0 };
     this.#sizeBytes = 0;
+    this.examples = [];
     await this.#spill.clear();
+  }
+
+  #noteExample(labels: readonly Label[], chunksAt: number): void {
+    const { length } = this.examples;
+    if (length >= 2 * EXAMPLES) return;
+    if (length >= EXAMPLES && labelValue(labels, METRIC_NAME) !== "up") return;
+    const chunks = readChunks(new SectionReader(this.#entry.written.subarray(chunksAt), FILE, 0));
+    const { times } = this.#codec.decode(chunks.sort((a, b) => a.minTimeMs - b.minTimeMs));
+    this.examples.push({ labels, times: Array.from(times) });
   }
 
   #writeWithin(chunk: ReadChunk, range: TimeRange, { labels }: RemoteSeries): void {

@@ -3,12 +3,15 @@ import type { TimeRange } from "../../../../base/time-range.ts";
 import { secondText } from "../../../../base/time-text.ts";
 import { CommandError, type CommandMachine, type ExitCode } from "../../../command.ts";
 import { harmless } from "../../table.ts";
+import type { SeriesTimes } from "../block-lookup.ts";
 import { connect, type Destination } from "../destination.ts";
 import type { ImportJob } from "../importer.ts";
 import { Progress } from "../progress.ts";
+import { refuseStoredReplica, UNCHECKED_REPLICA, withExternal } from "../replica-check.ts";
 import { ResumeFile } from "../resume-file.ts";
 import { Sender } from "../sender.ts";
 import { expiryMs, limitWarnings, pairLabels } from "../tenant-limits.ts";
+import { Refusal } from "../upload-client.ts";
 import { Verdict } from "../verdict.ts";
 import { DayReader } from "./day-reader.ts";
 import { DAY_MS } from "./pieces.ts";
@@ -62,7 +65,7 @@ export class UrlImporter {
       minTimeMs: Math.max(source.range.minTimeMs, 0),
       maxTimeMs: Math.min(source.range.maxTimeMs, this.#nowMs - 1),
     };
-    this.#labels = new SeriesLabels(job.removedLabels, limits && pairLabels(limits));
+    this.#labels = new SeriesLabels(job, limits && pairLabels(limits));
     this.#spool = new Spool(scratch, this.#labels);
     this.#reader = new DayReader(source, this.#spool, machine);
     this.#sender = new Sender({ nowMs: this.#nowMs, partBytesMax }, scratch, client);
@@ -149,8 +152,11 @@ export class UrlImporter {
   async #readDay(day: TimeRange, onProgress: OnProgress): Promise<number> {
     const { limits, labels } = this.#destination;
     const isExpired = limits !== undefined && day.maxTimeMs + 1 < expiryMs(limits, this.#nowMs);
+    const check = (examples: readonly SeriesTimes[]) => this.#refuseReplica(examples);
     if (isExpired || this.#job.isDryRun) {
-      const source = this.#distinct(await this.#reader.read(day, undefined, onProgress));
+      const source = this.#distinct(
+        await this.#reader.read(day, undefined, onProgress, isExpired ? undefined : check),
+      );
       const expired = isExpired ? source : 0;
       this.#verdict.add({ source, expired });
       this.#expired += expired;
@@ -158,7 +164,7 @@ export class UrlImporter {
     }
     let counts: SourceCounts = { samples: 0, repeated: 0, conflicting: 0 };
     const { lastUlid, probes, ...sent } = await this.#sender.send(labels, async (splitter) => {
-      counts = await this.#reader.read(day, splitter, onProgress);
+      counts = await this.#reader.read(day, splitter, onProgress, check);
     });
     const tally = { ...sent.tally, source: this.#distinct(counts) };
     this.#verdict.add(tally, probes);
@@ -170,6 +176,19 @@ export class UrlImporter {
       await this.#resume.add(keyOf(day), { lastUlid, tally, probes: probes.slice(-1), repeated });
     }
     return tally.source;
+  }
+
+  async #refuseReplica(examples: readonly SeriesTimes[]): Promise<void> {
+    const { queries, labels: external } = this.#destination;
+    if (this.#job.allowsOverlap) return;
+    if (queries === undefined) {
+      if (this.#labels.replicas.size > 0) throw new Refusal(UNCHECKED_REPLICA);
+      return;
+    }
+    for (const { labels, times } of examples) {
+      const series = { labels: withExternal(labels, external), times };
+      await refuseStoredReplica(this.#job.source.client.url, series, queries);
+    }
   }
 
   #distinct({ samples, repeated, conflicting }: SourceCounts): number {
