@@ -76,7 +76,11 @@ test("corrupt chunks that a read finds", async (t) => {
     const [ulid = ""] = (await readdir(folder)).filter((name) => /^\w{26}$/.test(name));
     await flipBit(join(folder, ulid, "chunks", "000001"), 20);
     await assertRight([c, a, b]);
-    assert.ok((await readdir(folder)).includes(`${ulid}.damaged`));
+    // The other replicas may respond first, which cancels the read.
+    await pollUntil("the block to be set aside", TIMEOUT_MS, async () => {
+      await assertRight([c]);
+      return (await readdir(folder)).includes(`${ulid}.damaged`) || undefined;
+    });
     await untilSafe([a, b, c]);
     await a.stop();
     await assertRight([b, c]);
