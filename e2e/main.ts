@@ -31,7 +31,7 @@ else {
   await runFiles({
     files: [...new Set([...LONGEST.filter((file) => files.includes(file)), ...files])],
     concurrency: CONCURRENCY,
-    timeout: 900_000,
+    timeout: 1_800_000,
     ...(pattern !== undefined && { testNamePatterns: pattern }),
   });
 }

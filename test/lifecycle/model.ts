@@ -179,9 +179,14 @@ export class Model {
         }
         expiry.mustBeHidden &&= this.#mustExpire(copy, level, settings, nowMs);
       }
-      // A block that the default period no longer expires comes back whole, and the other rules apply anew.
-      const isOverFor = ({ period }: Settings): boolean => isOver(period, nowMs - copy.blockEndMs);
-      if (!isOverFor(this.#settings) || isOverFor(settings)) continue;
+      // A block that the default period, or the longest one, no longer expires comes back whole, and the other rules apply anew.
+      const isPast = (days: number): boolean => isOver(days, nowMs - copy.blockEndMs);
+      const tests = [
+        ({ period }: Settings): boolean => isPast(period),
+        ({ period, series }: Settings): boolean =>
+          isPast(period) && series.every(([, days]) => isPast(days)),
+      ];
+      if (!tests.some((isOverFor) => isOverFor(this.#settings) && !isOverFor(settings))) continue;
       for (const level of LEVELS) copy.expiry[level].mustBeHidden = false;
     }
     this.#settings = settings;
