@@ -46,7 +46,7 @@ test("compaction merges histograms and keeps undecodable chunks, at every resolu
   assert.equal((await filesOf("differing", "no-compact-mark.json")).length, 3);
   // Two sources, the merged block and its lossless copy.
   assert.equal((await filesOf("identical", "meta.json")).length, 4);
-  assert.equal((await filesOf("histograms", "meta.json")).length, 7);
+  assert.equal((await filesOf("histograms", "meta.json")).length, 5);
 
   await using muninn = await Muninn.start({
     dataDirectory: folder.path,
