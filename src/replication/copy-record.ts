@@ -15,6 +15,8 @@ const schema = z.object({
   source: z.string(),
   /** In a backup, and in what is restored from one: the ID of the original, and the time from which samples may be missing. */
   backup: z.object({ of: z.string(), complete_until_ms: z.int().nonnegative() }).optional(),
+  /** `--add-blocks` has written to it, so it may have blocks that its source never had. */
+  has_added_blocks: z.literal(true).optional(),
 });
 
 export type CopyRecord = z.infer<typeof schema>;

@@ -34,6 +34,7 @@ async function putBlock(
   ulid: string,
   ancestors: string[] = [],
   folder = "t",
+  { cuts = [], ...more }: { cuts?: string[]; [key: string]: unknown } = {},
 ) {
   const muninn = {
     version: 1,
@@ -42,8 +43,14 @@ async function putBlock(
     ancestors,
     replaces: ancestors,
     edits: { deletions: [] },
+    cuts,
   };
-  const meta = { ...JSON.parse(Buffer.from(metaJson(ulid)).toString()), muninn, thanos: undefined };
+  const meta = {
+    ...JSON.parse(Buffer.from(metaJson(ulid)).toString()),
+    muninn,
+    thanos: undefined,
+    ...more,
+  };
   await bucket.put(`${folder}/${ulid}/chunks/000001`, text(`chunks of ${ulid}`));
   await bucket.put(`${folder}/${ulid}/index`, text(`index of ${ulid}`));
   await bucket.put(`${folder}/${ulid}/meta.json`, text(JSON.stringify(meta)));
@@ -190,6 +197,45 @@ test("an update removes compacted blocks and withdrawn marks, and the rest only 
     assert.deepEqual(await contents(to, prefix), await contents(from, prefix));
 });
 
+test("an update keeps a block unless its successors have all of its samples", async () => {
+  const D = "01JAZZ0000000000000000000D";
+  const shard = (id: string) => ({ thanos: { labels: { __compactor_shard_id__: id } } });
+  const copyAt = (resolution: number, ...hints: string[]) => ({
+    thanos: { labels: {}, downsample: { resolution } },
+    compaction: { level: 1, sources: [A], hints },
+  });
+  const lossless = copyAt(300_000, "muninn:lossless");
+  const cases = [
+    ["hourly data", false, lossless, [copyAt(HOUR_MS)]],
+    ["a lossless copy", true, lossless, [lossless]],
+    ["a part of its time", false, {}, [{ maxTime: HOUR_MS }]],
+    ["one shard", false, {}, [shard("1_of_2")]],
+    ["both shards", true, {}, [shard("1_of_2"), shard("2_of_2")]],
+    ["both halves of a shard", true, shard("1_of_2"), [shard("1_of_4"), shard("3_of_4")]],
+    ["series retention", false, {}, [{ cuts: [`expired-0123456789abcdef ${A}`] }]],
+    ["a series deletion", true, {}, [{ cuts: [`${B} ${A}`] }]],
+  ] as [string, boolean, object, object[]][];
+  for (const [name, isRemoved, own, successors] of cases) {
+    const [from, to] = [await source(), new MemoryBucket()];
+    await putBlock(from, A, [], "t", { ...own });
+    await copy(from, to, { isBackup: true });
+    await removeBlock(from, A);
+    for (const [i, one] of successors.entries())
+      await putBlock(from, i === 0 ? C : D, [A], "t", { ...one });
+    assert.deepEqual((await copy(from, to, { isBackup: true })).problems, [], name);
+    assert.equal((await blocksIn(to)).includes(A), !isRemoved, name);
+  }
+});
+
+test("an update leaves alone a copy that was put inside it", async () => {
+  const [from, to] = [await source(), new MemoryBucket()];
+  await copy(from, to, { isBackup: true });
+  for (const key of [COPY_RECORD, RULE]) await to.put(`ruler/${key}`, text("inner"));
+  const before = await contents(to);
+  await copy(from, to, { isBackup: true, deletesAll: true });
+  assert.deepEqual(await contents(to), before);
+});
+
 test("damage in the source does not reach a good copy", async () => {
   const [from, to] = [await source(), new MemoryBucket()];
   await copy(from, to);
@@ -207,6 +253,7 @@ test("only an empty destination, or an unused copy of the source, is written", a
     [/a server has used/, (_, to) => to.put("t/bucket-index.json.gz", text(""))],
     [/a server has used/, (_, to) => to.put(DISK, diskRecord(2))],
     [/a server has used/, (_, to) => to.put(ID_KEY, text("new"))],
+    [/a server has used/, (_, to) => to.put("t/sidecar-a.json", text('{"expires_at_ms":1}'))],
     [/add --backup/, async () => undefined, { isBackup: true }],
   ];
   for (const [expected, change, options] of cases) {
@@ -287,7 +334,11 @@ test("the command copies between directories and configuration files, and names 
   assert.match(await run(`--to=${at("to.yaml")}`), /^0 ok: 2 blocks, of which 2 were copied/);
   assert.ok(large.equals(await readFile(at(`to/p/${chunks}`))));
   assert.equal(await readFile(at(`to/p/${RULE}`), "utf8"), "group");
+  const update = `--to=${at("to.yaml")}`;
+  assert.match(await run(update, "--add-blocks"), /^0 ok/);
+  assert.match(await run(update), /^0 ok/);
   for (const [words, expected] of [
+    [[update, "--delete"], /^1 .*what --add-blocks has added/],
     [[], /^2 .*needs --to or --from/],
     [["--to=s3://metrics"], /^2 .*configuration file/],
     [[`--to=${at("typo.yaml")}`], /^2 .*typo.yaml/],

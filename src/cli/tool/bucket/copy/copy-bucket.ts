@@ -1,5 +1,6 @@
 /** A whole copy, a backup or a restore: what each takes along, and into which destinations it may write. */
 import { createHash } from "node:crypto";
+import * as z from "zod";
 import { ID_KEY, readBucketId } from "../../../../blocks/ingested.ts";
 import { bucketIndexFile } from "../../../../blocks/layout.ts";
 import type { Bucket } from "../../../../objstore/bucket.ts";
@@ -10,7 +11,7 @@ import {
   readCopyRecord,
   writeCopyRecord,
 } from "../../../../replication/copy-record.ts";
-import { RECORDS_PREFIX, readRecords } from "../../../../replication/disk-record.ts";
+import { RECORDS_PREFIX, readJson, readRecords } from "../../../../replication/disk-record.ts";
 import { listContents } from "./contents.ts";
 import type { Copier } from "./copier.ts";
 import { type Pruned, prune, pruneState } from "./prune.ts";
@@ -35,6 +36,8 @@ const NEVER_COPIED =
 /** These describe the running cluster, which a restore replaces. */
 const NOT_IN_BACKUPS = /^__mimir_cluster\/muninn-(?:bucket-id$|ruler\/|usage\/|writers\/)/;
 
+const CLAIM = z.object({ expires_at_ms: z.number() });
+
 export async function copyBucket(
   buckets: Buckets,
   copier: Copier,
@@ -43,9 +46,14 @@ export async function copyBucket(
   const { from, to } = buckets;
   const names = await topLevel(from);
   if (names.length === 0) throw new Refusal(`${from.name} is empty`);
-  const record = await recordOf(from, options);
   const earlier = await readCopyRecord(to);
+  const record = {
+    ...(await recordOf(from, options)),
+    has_added_blocks: earlier?.has_added_blocks,
+  };
   await mustBeOwnCopy(buckets, record, earlier);
+  if (options.deletesAll && record.has_added_blocks)
+    throw new Refusal(`--delete would remove what --add-blocks has added to ${to.name}`);
   if (earlier === undefined) {
     const backup = record.backup && { ...record.backup, complete_until_ms: 0 };
     await writeCopyRecord(to, { ...record, backup });
@@ -75,6 +83,12 @@ export async function copyBucket(
   for (const [key, bytes] of last) if (bytes !== undefined) await copier.put(key, bytes);
   await writeCopyRecord(to, record);
   return { ...pruned, record };
+}
+
+/** Call before blocks are added, so that an update of the copy keeps them. */
+export async function noteAddedBlocks(to: Bucket): Promise<void> {
+  const record = await readCopyRecord(to);
+  if (record !== undefined) await writeCopyRecord(to, { ...record, has_added_blocks: true });
 }
 
 async function topLevel(bucket: Bucket): Promise<string[]> {
@@ -126,9 +140,11 @@ async function wasUsed(
   if (id !== undefined && (kind === "backup" || id !== (await readBucketId(from, undefined))))
     return true;
   for await (const _ of to.list(`${CLUSTER}muninn-clock`)) return true;
-  for (const name of names.filter((one) => one.endsWith("/")))
-    if (await to.attributes(bucketIndexFile(name.slice(0, -1)))) return true;
   const { signal } = new AbortController();
+  for (const name of names.filter((one) => one.endsWith("/"))) {
+    if (await to.attributes(bucketIndexFile(name.slice(0, -1)))) return true;
+    if (kind !== "backup" && (await hasNewerClaim({ from, to }, name, signal))) return true;
+  }
   const original = await readRecords(from, new Map(), () => true, signal);
   const copied = await readRecords(to, new Map(), () => true, signal);
   return copied.values().some(({ diskId, content }) => {
@@ -136,4 +152,23 @@ async function wasUsed(
     if (content === undefined) return false;
     return other === undefined || content.sequence > (other.content?.sequence ?? Infinity);
   });
+}
+
+/** A sidecar leaves no other trace than its claim, and does not upload a block again. */
+async function hasNewerClaim(
+  { from, to }: Buckets,
+  folder: string,
+  signal: AbortSignal,
+): Promise<boolean> {
+  for await (const { key, attributes } of to.list(`${folder}sidecar-`)) {
+    const copied = await readJson(to, key, CLAIM, signal);
+    if (copied === undefined) continue;
+    const original = await readJson(from, key, CLAIM, signal);
+    // The source may have deleted the tenant since.
+    const isNewer = original
+      ? copied.expires_at_ms > original.expires_at_ms
+      : (attributes?.modifiedMs ?? 0) >= ((await to.attributes(COPY_RECORD))?.modifiedMs ?? 0);
+    if (isNewer) return true;
+  }
+  return false;
 }

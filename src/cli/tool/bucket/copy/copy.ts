@@ -12,7 +12,7 @@ import { harmless } from "../../table.ts";
 import { parseWithServerFlags, tenantOf } from "../bucket-arguments.ts";
 import { configOf, mustHaveDirectory, withStorage } from "../storage.ts";
 import { Copier } from "./copier.ts";
-import { type CopyOptions, copyBucket, Refusal } from "./copy-bucket.ts";
+import { type CopyOptions, copyBucket, noteAddedBlocks, Refusal } from "./copy-bucket.ts";
 import type { Buckets } from "./transfer.ts";
 
 const FLAGS = {
@@ -101,7 +101,7 @@ function placeOf({ storage }: Pick<Config, "storage">): string {
 }
 
 async function addBlocks(
-  { from }: Buckets,
+  { from, to }: Buckets,
   copier: Copier,
   named: readonly string[],
 ): Promise<string[]> {
@@ -109,6 +109,7 @@ async function addBlocks(
   const unknown = named.find((tenant) => !all.includes(tenant));
   if (unknown !== undefined) throw new Refusal(`${from.name} has no tenant ${unknown}`);
   if (all.length === 0) throw new Refusal(`${from.name} has no tenants`);
+  await noteAddedBlocks(to);
   for (const tenant of named.length > 0 ? named : all) await copier.blocks(`${tenant}/`, true);
   return [];
 }

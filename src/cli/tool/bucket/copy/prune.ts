@@ -1,10 +1,9 @@
 /** Removes from a copy what its source no longer has. A block's absence may be a loss or a mistake, so that alone is no reason. */
-import { CorruptionError } from "../../../../base/errors.ts";
 import { META_FILE, tenantDeletionMark } from "../../../../blocks/layout.ts";
 import type { Bucket } from "../../../../objstore/bucket.ts";
 import { TOMBSTONES_FILE } from "../../../../tsdb/block/block-files.ts";
-import { META_MAX_BYTES, parseBlockMeta } from "../../../../tsdb/block/block-meta-json.ts";
 import { blockOf, type Contents, isComplete, listContents } from "./contents.ts";
+import { replacedIn } from "./replaced.ts";
 import type { Buckets } from "./transfer.ts";
 
 export interface Pruned {
@@ -22,6 +21,11 @@ export async function prune(
   counts: Pruned,
 ): Promise<void> {
   const copy = await listContents(to, folder);
+  // Another bucket or copy has been put into this folder.
+  if (
+    copy.others.keys().some((key) => key.includes("/__mimir_cluster/") && !source.others.has(key))
+  )
+    return;
   const lacks = async (key: string): Promise<boolean> => (await from.attributes(key)) === undefined;
   const orphans = [...copy.blocks].filter(([name]) => !isComplete(source.blocks.get(name)));
   const replaced =
@@ -69,23 +73,4 @@ export async function pruneState(
 ): Promise<void> {
   for (const key of (await listContents(to, folder)).others.keys())
     if (state.test(key) && !source.others.has(key)) await to.delete(key);
-}
-
-/** The directories of the blocks that a current block was compacted from. A downsampled block replaces no raw one. */
-async function replacedIn(to: Bucket, source: Contents, copy: Contents): Promise<Set<string>> {
-  const replaced = new Set<string>();
-  for (const [directory, files] of copy.blocks) {
-    if (!isComplete(files) || !isComplete(source.blocks.get(directory))) continue;
-    const key = `${directory}/${META_FILE}`;
-    const bytes = await to.get(key, META_MAX_BYTES);
-    try {
-      for (const ulid of (bytes && parseBlockMeta(bytes, key).origin?.ancestors) ?? []) {
-        const ancestor = directory.slice(0, -ulid.length) + ulid;
-        if (copy.blocks.has(ancestor)) replaced.add(ancestor);
-      }
-    } catch (error) {
-      if (!(error instanceof CorruptionError)) throw error;
-    }
-  }
-  return replaced;
 }
