@@ -13,6 +13,7 @@ const TIMEOUT_MS = 150_000;
 const RETRIES_MS = [1_000, 2_000, 4_000, 8_000];
 
 const SUCCESS = z.object({ status: z.literal("success") });
+const NO_NAMES = z.object({ data: z.array(z.string()).max(0) });
 const FAILURE = z.object({ error: z.string() });
 const MATRIX = z.object({
   data: z.object({
@@ -58,6 +59,12 @@ export class QueryClient {
     return SUCCESS.safeParse(tryParseJson(answer.body)).success ? undefined : problemOf(answer);
   }
 
+  /** False only if the tenant certainly has none. */
+  async mayHaveSeries({ minTimeMs, maxTimeMs }: TimeRange): Promise<boolean> {
+    const range = { start: String(minTimeMs / 1000), end: String(maxTimeMs / 1000) };
+    return !NO_NAMES.safeParse(tryParseJson((await this.#query(range, "labels")).body)).success;
+  }
+
   async read(labels: Labels, { minTimeMs, maxTimeMs }: TimeRange): Promise<Stored | QueryProblem> {
     const matchers = labels.map((label) => ({ ...label, type: "=" as const }));
     const answer = await this.#query({
@@ -81,12 +88,12 @@ export class QueryClient {
   }
 
   /** Status 0: there was no response, and the body says why. */
-  async #query(form: Record<string, string>): Promise<HttpAnswer> {
+  async #query(form: Record<string, string>, route = "query"): Promise<HttpAnswer> {
     const headers = {
       "cache-control": "no-store",
       ...(this.#tenant !== undefined && { "x-scope-orgid": this.#tenant }),
     };
-    const url = `${this.url}/api/v1/query`;
+    const url = `${this.url}/api/v1/${route}`;
     for (const retriesMs = [...RETRIES_MS]; ;) {
       const answer = await this.#http
         .request({ method: "POST", url, form, headers, accept: "*/*", timeoutMs: TIMEOUT_MS })

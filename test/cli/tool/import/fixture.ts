@@ -69,6 +69,14 @@ export class Rig {
       app.get("/api/v1/user_limits", { config: { access: "read" } }, () =>
         userLimits(this.limits, this.lacksHaTracker),
       );
+      app.post("/prometheus/api/v1/labels", { config: { access: "read" } }, async (request) => {
+        const parameters = requestParameters(request);
+        const timeOf = (name: string) => 1000 * Number(parameters.get(name));
+        const hasBlock = (await this.stored()).metas.some(
+          ({ minTimeMs, maxTimeMs }) => minTimeMs <= timeOf("end") && timeOf("start") < maxTimeMs,
+        );
+        return { status: "success", data: hasBlock ? ["__name__"] : [] };
+      });
       app.post("/prometheus/api/v1/query", { config: { access: "read" } }, (request) =>
         this.#query(requestParameters(request)),
       );

@@ -153,6 +153,19 @@ test("an interrupted import resumes with the first unfinished day", async () => 
   assert.deepEqual(await rig.disk.list("work"), []);
 });
 
+test("an import does not resume that of another server at the same URL", async () => {
+  const of = (site: string): SourceSeries => [{ __name__: "up", site }, since(3, 1, 1)];
+  const rig = rigWith([of("a")]);
+  const isRecent = ({ maxTimeMs }: { maxTimeMs: number }) => maxTimeMs > NOW_MS - 4 * DAY_MS;
+  rig.refuse = (question) => (isRecent(question) ? undefined : { status: 503, body: "away" });
+  await assertStopped(rig, /the same command resumes it/, SOURCE, "--start=6d");
+  rig.refuse = () => undefined;
+  rig.series = [of("b")];
+  assert.equal((await rig.run(SOURCE, "--start=6d")).code, 0);
+  rig.series = [of("a"), of("b")];
+  assert.deepEqual((await rig.stored()).series, rig.expected);
+});
+
 test("VictoriaMetrics' repeated samples are stored once, and different ones are a loss", async () => {
   await assertImported(rigWith(FLOATS), EXPORT);
   const [first, second] = since(3, 1, 2) as [AnySample, AnySample];
@@ -168,6 +181,38 @@ test("VictoriaMetrics' repeated samples are stored once, and different ones are 
     [first[0], "9"],
     [second[0], "2"],
   ]);
+});
+
+test("VictoriaMetrics' rounded values give way to the tenant's exact ones", async () => {
+  const [exact, rounded] = [1234.567890123456, 1234.56789012];
+  const scrapes = (...values: AnySample[1][]): AnySample[] =>
+    values.map((value, i) => [NOW_MS - HOUR_MS + 15_000 * i, value]);
+  const rig = rigWith([[{ __name__: "a" }, scrapes(0, 1e-15, exact, exact).slice(1)]]);
+  await assertImported(rig, SOURCE, "--start=1d");
+  rig.series = [[{ __name__: "a" }, scrapes(0.5, 0, rounded, rounded, rounded, "stale")]];
+  const { code, text } = await rig.run(EXPORT, "--start=1d");
+  assert.equal(code, 0, text);
+  rig.series = [[{ __name__: "a" }, scrapes(0.5, 1e-15, exact, exact, exact, "stale")]];
+  const [stored] = Object.values((await rig.stored()).series);
+  const distinct = new Map(stored?.map((sample) => [String(sample), sample]));
+  assert.deepEqual([[...distinct.values()]], Object.values(rig.expected));
+
+  rig.series = [[{ __name__: "a" }, scrapes(0.5, 0, 1234.5679)]];
+  await assertStopped(rig, /Queries do not return what was imported/, EXPORT, "--start=1d");
+});
+
+test("samples in the future are a loss, unless they are about to be present or not selected", async () => {
+  for (const url of [SOURCE, EXPORT]) {
+    const times = [-HOUR_MS, 60_000, HOUR_MS, 400 * DAY_MS];
+    const rig = rigWith([[{ __name__: "a" }, times.map((aheadMs) => [NOW_MS + aheadMs, 1])]]);
+    await assertStopped(
+      rig,
+      /Left out 2 samples that are after 2024-10-04T12:05/,
+      url,
+      "--start=1d",
+    );
+    assert.equal((await rig.run(url, "--start=1d", "--end=0s")).code, 0);
+  }
 });
 
 test("a replica's label is removed as from pushes, and a second replica is refused", async () => {

@@ -7,9 +7,10 @@ import type { ReadQuestion } from "../../../../wire/remote-read.ts";
 import { CommandError, type CommandMachine } from "../../../command.ts";
 import type { SeriesTimes } from "../block-lookup.ts";
 import type { DaySplitter } from "../day-splitter.ts";
+import type { Probe } from "../probes.ts";
 import { RETRIES_MS } from "../upload-client.ts";
 import { DAY_MS, everyName, halvesOf, type Piece, questionOf, WHOLE_DAY } from "./pieces.ts";
-import type { Protocol } from "./protocol.ts";
+import { matchersOf, type Protocol } from "./protocol.ts";
 import { incomplete, type SourceClient, SourceFailure } from "./source-client.ts";
 import type { SourceCounts, Spool } from "./spool.ts";
 
@@ -100,6 +101,21 @@ export class DayReader {
     }
     await this.#spool.clear();
     return sum;
+  }
+
+  /** Whether the source has a sample like the probe's last. False also if it does not say for certain. */
+  async has({ labels, times }: Probe): Promise<boolean> {
+    const timeMs = times.at(-1) as number;
+    const matchers = [...everyName(this.#source.matchers), ...matchersOf(labels)];
+    try {
+      await this.#fetch({ minTimeMs: timeMs, maxTimeMs: timeMs, matchers });
+      return this.#spool.examples.length > 0;
+    } catch (error) {
+      if (failureOf(error) === undefined) throw error;
+      return false;
+    } finally {
+      await this.#spool.clear();
+    }
   }
 
   async #fetch(question: ReadQuestion): Promise<void> {

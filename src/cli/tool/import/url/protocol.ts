@@ -1,5 +1,6 @@
 /** What the protocols of an import from a URL have in common. */
 import type { Label } from "../../../../model/labels.ts";
+import type { Matcher } from "../../../../model/matchers.ts";
 import type { Samples } from "../../../../tsdb/block/sample-codec.ts";
 import type { ReadChunk, ReadQuestion } from "../../../../wire/remote-read.ts";
 
@@ -14,6 +15,15 @@ export type OnSeries = (series: Iterable<RemoteSeries>) => Promise<boolean>;
 export interface Protocol {
   /** Rejects with a SourceFailure unless the response was complete, or `onSeries` ended it. A series may come in parts. */
   read(question: ReadQuestion, onSeries: OnSeries): Promise<void>;
+}
+
+/** Selects a series again. Prometheus adds its external labels to a response but does not select by them, so a label may also be absent. */
+export function matchersOf(labels: readonly Label[]): Matcher[] {
+  return labels
+    .filter(({ value }) => /^[\w.:/-]+$/.test(value))
+    .map(({ name, value }) =>
+      name === "__name__" ? { type: "=", name, value } : { type: "=~", name, value: `${value}|` },
+    );
 }
 
 /** The start of a frame or line whose end has not arrived. */

@@ -5,7 +5,6 @@
  * that is known to exist. Its frame comes last, and proves that the first query was answered in full.
  */
 import snappy from "snappyjs";
-import type { Matcher } from "../../../../model/matchers.ts";
 import {
   decodeReadFrame,
   encodeReadRequest,
@@ -17,7 +16,13 @@ import {
 import { decodeSampledResponse } from "../../../../wire/remote-read-samples.ts";
 import { CommandError } from "../../../command.ts";
 import { harmless } from "../../table.ts";
-import { type OnSeries, type Protocol, type RemoteSeries, Unfinished } from "./protocol.ts";
+import {
+  matchersOf,
+  type OnSeries,
+  type Protocol,
+  type RemoteSeries,
+  Unfinished,
+} from "./protocol.ts";
 import { incomplete, type SourceClient, tooLarge } from "./source-client.ts";
 
 /** Servers end a frame at about 1 MiB. */
@@ -78,18 +83,9 @@ async function sentinelOf(
   for await (const { series } of batchesOf(body)) {
     for (const { labels, chunks } of series) {
       if (chunks[0] === undefined) continue;
-      // Prometheus adds its external labels to a response but does not select by them, so a label may also be absent.
-      const own = labels
-        .filter(({ value }) => /^[\w.:/-]+$/.test(value))
-        .map(
-          ({ name, value }): Matcher =>
-            name === "__name__"
-              ? { type: "=", name, value }
-              : { type: "=~", name, value: `${value}|` },
-        );
       const { minTimeMs, maxTimeMs } = chunks[0];
       const endMs = Math.min(maxTimeMs, minTimeMs + 86_400_000);
-      return { minTimeMs, maxTimeMs: endMs, matchers: [...matchers, ...own] };
+      return { minTimeMs, maxTimeMs: endMs, matchers: [...matchers, ...matchersOf(labels)] };
     }
   }
   return undefined;

@@ -13,6 +13,7 @@ import { harmless } from "../../table.ts";
 import type { SeriesTimes } from "../block-lookup.ts";
 import type { DaySplitter } from "../day-splitter.ts";
 import { type Scratch, Spill } from "../spill.ts";
+import type { ExactValues } from "./exact-values.ts";
 import type { RemoteSeries } from "./protocol.ts";
 import type { SeriesLabels } from "./series-labels.ts";
 import { tooLarge } from "./source-client.ts";
@@ -36,6 +37,7 @@ export class Spool {
   readonly #scratch: Scratch;
   readonly #spill: Spill;
   readonly #labels: SeriesLabels;
+  readonly #exact: ExactValues | undefined;
   readonly #codec = new SampleCodec();
   readonly #entry = new ByteWriter();
   readonly #oneChunk = {
@@ -48,10 +50,12 @@ export class Spool {
   /** A few series that stand for all, in the search for another replica's samples. */
   examples: SeriesTimes[] = [];
 
-  constructor(scratch: Scratch, labels: SeriesLabels) {
+  /** `exact`: for a source that rounds its values. */
+  constructor(scratch: Scratch, labels: SeriesLabels, exact: ExactValues | undefined) {
     this.#scratch = scratch;
     this.#spill = new Spill(scratch);
     this.#labels = labels;
+    this.#exact = exact;
   }
 
   /** Keeps only the samples in `range`: servers send whole chunks. */
@@ -62,8 +66,11 @@ export class Spool {
       const labels = this.#labels.write(series.labels, entry);
       entry.insertLength(0);
       const labelsEnd = entry.length;
-      if ("samples" in series) this.#writeSamples(this.#distinct(series.samples, range));
-      else for (const chunk of series.chunks) this.#writeWithin(chunk, range, series);
+      if ("samples" in series) {
+        const samples = this.#distinct(series.samples, range);
+        if (this.#exact) await this.#exact.restore(labels, samples, range);
+        this.#writeSamples(samples);
+      } else for (const chunk of series.chunks) this.#writeWithin(chunk, range, series);
       if (entry.length === labelsEnd) continue;
       entry.insertLength(labelsEnd);
       this.#noteExample(labels, labelsEnd);

@@ -14,12 +14,16 @@ import { expiryMs, limitWarnings, pairLabels } from "../tenant-limits.ts";
 import { Refusal } from "../upload-client.ts";
 import { Verdict } from "../verdict.ts";
 import { DayReader } from "./day-reader.ts";
+import { ExactValues } from "./exact-values.ts";
 import { DAY_MS } from "./pieces.ts";
 import { SeriesLabels } from "./series-labels.ts";
 import { type SourceCounts, Spool } from "./spool.ts";
 import type { UrlSource } from "./url-source.ts";
 
 const REPEATED = "that the source has twice";
+/** Samples up to this far ahead are those of a source that is still written to, and whose clock may differ. */
+const AHEAD_MS_MAX = 5 * 60_000;
+const FUTURE_MS = 3650 * DAY_MS;
 
 interface UrlJob extends Omit<ImportJob, "sources"> {
   readonly source: UrlSource;
@@ -55,7 +59,7 @@ export class UrlImporter {
 
   private constructor(job: UrlJob, destination: Destination, machine: CommandMachine) {
     const { source, scratch, client, partBytesMax } = job;
-    const { limits, labels } = destination;
+    const { queries, limits, labels } = destination;
     this.#job = job;
     this.#machine = machine;
     this.#verdict = new Verdict(machine);
@@ -66,7 +70,8 @@ export class UrlImporter {
       maxTimeMs: Math.min(source.range.maxTimeMs, this.#nowMs - 1),
     };
     this.#labels = new SeriesLabels(job, limits && pairLabels(limits));
-    this.#spool = new Spool(scratch, this.#labels);
+    const exact = source.roundsValues && queries ? new ExactValues(queries, labels) : undefined;
+    this.#spool = new Spool(scratch, this.#labels, exact);
     this.#reader = new DayReader(source, this.#spool, machine);
     this.#sender = new Sender({ nowMs: this.#nowMs, partBytesMax }, scratch, client);
     const identity = [job.identity, client.url, [...labels], [...job.removedLabels]];
@@ -84,6 +89,7 @@ export class UrlImporter {
         `${this.#job.source.client.url} returned no samples up to ${end}; check --source-tenant, --match, --start and --end`,
       );
     }
+    await this.#countFuture();
     const warnings = limits ? limitWarnings(limits, oldestMs, this.#nowMs) : [];
     for (const warning of warnings) err(`warning: ${warning}`);
     for (const [cluster, replica] of this.#labels.replicas) {
@@ -136,12 +142,39 @@ export class UrlImporter {
     return found;
   }
 
+  /** Muninn stores no samples in the future, but some sources do. */
+  async #countFuture(): Promise<void> {
+    const fromMs = this.#machine.clock.nowMs() + AHEAD_MS_MAX;
+    const { minTimeMs, maxTimeMs } = this.#job.source.range;
+    const range = {
+      minTimeMs: Math.max(minTimeMs, fromMs),
+      maxTimeMs: Math.min(maxTimeMs, fromMs + FUTURE_MS),
+    };
+    let [sum, last] = [0, 0];
+    try {
+      for await (const day of this.#reader.days(range, () => last === 0)) {
+        last = (await this.#reader.read(day, undefined, () => undefined)).samples;
+        sum += last;
+      }
+    } catch (error) {
+      // A source may refuse such times.
+      if (!(error instanceof CommandError)) throw error;
+      this.#machine.err(`warning: samples in the future were not counted: ${error.message}`);
+    }
+    if (sum === 0) return;
+    this.#verdict.lose(
+      `Left out ${sum} samples that are after ${secondText(fromMs)}. Import again when their time has come.`,
+    );
+  }
+
   /** The day's samples, if an interrupted import has finished it. */
   async #resumed(day: TimeRange): Promise<number | undefined> {
     const finished = this.#job.isDryRun ? undefined : this.#resume.get(keyOf(day));
     if (finished === undefined || !(await this.#job.client.has(finished.lastUlid)))
       return undefined;
     const { tally, probes, repeated = 0 } = finished;
+    // The URL may lead to another server by now, as a forwarded port does.
+    if (probes[0] !== undefined && !(await this.#reader.has(probes[0]))) return undefined;
     this.#machine.err(`Resuming: ${secondText(day.minTimeMs).slice(0, 10)} is done.`);
     this.#verdict.add({ ...tally, uploaded: 0, present: tally.uploaded + tally.present }, probes);
     this.#verdict.skip(REPEATED, repeated);

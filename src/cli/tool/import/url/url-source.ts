@@ -25,6 +25,7 @@ type UrlValues = SelectionValues & {
 
 export interface UrlSource extends RemoteSource {
   readonly range: TimeRange;
+  readonly roundsValues: boolean;
 }
 
 /** The endpoint that the words name. Undefined: they are directories. */
@@ -53,8 +54,14 @@ export async function openUrlSource(
   };
   const prefixes = { flag: "--source-", variable: "MUNINN_SOURCE_" };
   const client = new SourceClient(url, tenant, await memberClient(access, machine, prefixes));
-  const protocol = url.endsWith("/export") ? new VictoriaExport(client) : new RemoteRead(client);
-  return { client, protocol, ...selectionOf(values, machine.clock.nowMs()) };
+  const isVictoria = url.endsWith("/export");
+  const protocol = isVictoria ? new VictoriaExport(client) : new RemoteRead(client);
+  return {
+    client,
+    protocol,
+    roundsValues: isVictoria,
+    ...selectionOf(values, machine.clock.nowMs()),
+  };
 }
 
 function endpointOf(text: string): string {
