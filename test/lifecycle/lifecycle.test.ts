@@ -11,6 +11,10 @@ for (const [name, life] of Object.entries(KNOWN_LIVES)) {
     assert.equal((await runLife(life)).failure?.message, undefined));
 }
 
+test("an outdated copy gets no 1 h copy that would hold up its replacement's [slow]", async () => {
+  assert.equal((await runLife(drawLife(482))).failure?.message, undefined);
+});
+
 test("a drawn life keeps the invariants", async () => {
   const { failure } = await runLife(drawLife(SEED));
   assert.equal(failure, undefined, `npm run lifecycle -- --seed ${SEED} --shrink`);

@@ -52,7 +52,7 @@ export function planDownsampling(
     for (const { ulid } of [...inputs, ...compared]) untouchable.add(ulid);
   }
   const staying = new Set(blocks.map(({ ulid }) => ulid));
-  return blocks.flatMap((block) => {
+  const jobs = blocks.flatMap((block) => {
     const resolutionMs = nextResolutionOf(block);
     if (resolutionMs === undefined || untouchable.has(block.ulid)) return [];
     // Its copy would be rewritten, and then made again, without end.
@@ -101,6 +101,11 @@ export function planDownsampling(
       ),
     ];
   });
+  // A 1 h copy of a copy that is about to be replaced would hold up that of its replacement.
+  const replaceable = new Set(
+    jobs.flatMap(({ outdated = [], compared = [] }) => [...outdated, ...compared]),
+  );
+  return jobs.filter((job) => !job.blocks.some((block) => replaceable.has(block)));
 }
 
 /** Whether the block is to have a copy at the next resolution, now or once it has been rewritten. An existing 1 h copy is kept up to date. */
