@@ -32,6 +32,8 @@ const KEPT_FROM_NEW_TENANTS = 0.025;
 
 /** Of the limit: how much further the samples of admitted series may go, before they have to wait for a cut. */
 const SAMPLES_OVERDRAFT = 0.025;
+/** Of the capacity. Up to this size a tenant's new series may use that overdraft too, or others' samples would shut it out. */
+const SMALL_TENANT_SHARE = 0.01;
 
 /** A cache that gives up its least recently used entry with `pop`, as an LRUCache does. */
 export interface Evictable {
@@ -154,6 +156,11 @@ export class ProcessMemory {
     if (this.limitBytes === Infinity) return Infinity;
     const leftBytes = this.roomFor() - KEPT_FROM_NEW_TENANTS * this.capacityBytes;
     return Math.max(0, Math.min(this.roomFor(tenant), leftBytes));
+  }
+
+  roomForSeries(tenant: string): number {
+    const whileSmall = SMALL_TENANT_SHARE * this.capacityBytes - this.bytesOfTenant(tenant);
+    return Math.max(this.roomFor(tenant), Math.min(whileSmall, this.roomForSamples(tenant)));
   }
 
   roomForSamples(tenant: string): number {

@@ -106,7 +106,7 @@ export class MemoryAdmission {
     if (labelBytes === 0) return Infinity;
     // Texts lie in areas of a power of two.
     const eachBytes = SERIES_BYTES + (2 * labelBytes) / seriesCount;
-    const roomBytes = Math.min(memory.roomFor(name), memory.unusedBytes);
+    const roomBytes = Math.min(memory.roomForSeries(name), memory.unusedBytes);
     return head.seriesCount + Math.floor(roomBytes / eachBytes);
   }
 
@@ -146,7 +146,7 @@ export class MemoryAdmission {
       this.#cuttingSinceMs === undefined
         ? nowMs - this.#passEndMs > PASS_VALID_MS
         : nowMs - this.#cuttingSinceMs < RETRIES_MS_MAX[gain];
-    const isFinal = !mayFree && !hasCreated && memory.roomFor(name) <= memory.unusedBytes;
+    const isFinal = !mayFree && !hasCreated && memory.roomForSeries(name) <= memory.unusedBytes;
     this.#isWanted = true;
     this.tick();
     this.#deps.metrics.instanceRejected.inc({ reason: "ingester_memory_full" });

@@ -57,3 +57,14 @@ test("without a limit there is always room", () => {
   for (const room of [memory.roomToStart("b"), memory.roomForSamples("a"), memory.requestBytes])
     assert.equal(room, Infinity);
 });
+
+test("a small tenant gets new series while others' samples fill the capacity, until it is not small", () => {
+  const memory = new ProcessMemory(512 * 2 ** 20);
+  const small = memory.hold("heads", "small");
+  small.set(2 * 2 ** 20);
+  memory.hold("heads", "large").set(memory.capacityBytes - small.bytes);
+  assert.deepEqual([memory.roomForSeries("large"), memory.roomToStart("new")], [0, 0]);
+  assert.ok(memory.roomForSeries("small") > 2 ** 20);
+  small.set(small.bytes + memory.roomForSeries("small"));
+  assert.equal(memory.roomForSeries("small"), 0);
+});
