@@ -1,27 +1,31 @@
 /** The results cache compresses in Node's thread pool. Virtual time must stand still meanwhile, or no seed would replay. */
-import type { Transform } from "node:stream";
+import { syncBuiltinESMExports } from "node:module";
 import { setImmediate } from "node:timers/promises";
 import zlib from "node:zlib";
 
 let running = 0;
 
-/** Until disposed, counts the zstd streams that are at work. */
+/** Until disposed, counts the zstd calls that are at work. */
 export function watchThreadPool(): Disposable {
-  const prototypes = [zlib.createZstdCompress(), zlib.createZstdDecompress()].map((stream) => {
-    stream.close();
-    return Object.getPrototypeOf(stream) as Transform;
-  });
-  for (const prototype of prototypes) {
-    const end = Reflect.get(prototype, "end") as (...args: unknown[]) => Transform;
-    prototype.end = function (this: Transform, ...args: unknown[]) {
+  const { zstdCompress, zstdDecompress } = zlib;
+  const counted =
+    (work: typeof zstdCompress) =>
+    (input: Buffer, options: zlib.ZstdOptions, done: zlib.CompressCallback): void => {
+      work(input, options, (error, result) => {
+        done(error, result);
+        running--;
+      });
       running++;
-      this.once("close", () => running--);
-      return end.apply(this, args);
     };
-  }
+  Object.assign(zlib, {
+    zstdCompress: counted(zstdCompress),
+    zstdDecompress: counted(zstdDecompress),
+  });
+  syncBuiltinESMExports();
   return {
     [Symbol.dispose]: () => {
-      for (const prototype of prototypes) Reflect.deleteProperty(prototype, "end");
+      Object.assign(zlib, { zstdCompress, zstdDecompress });
+      syncBuiltinESMExports();
     },
   };
 }

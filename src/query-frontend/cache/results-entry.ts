@@ -37,9 +37,6 @@ interface Listed extends Omit<StoredExtent, "body">, Omit<CompressedMatrix, "byt
   readonly bytes: number;
 }
 
-const compress = promisify(zstdCompress);
-const decompress = promisify(zstdDecompress);
-
 const MAGIC = [0x4d, 0x52] as const;
 const VERSION = 2;
 /** A miss for release 06bb0de, which may share the cache and would misread histograms. */
@@ -83,7 +80,7 @@ export async function compressMatrix(
 ): Promise<CompressedMatrix> {
   const text = await perform(writeMatrix(matrix), budget);
   const options = { ...inOneGo(text.length), params: QUICKLY };
-  const bytes = await compress(text, options);
+  const bytes = await promisify(zstdCompress)(text, options);
   const hasHistograms = matrix.some(({ histograms }) => histograms.length > 0);
   const textBytes = text.length;
   freeLargeBytes([text]);
@@ -96,7 +93,7 @@ export async function decompressMatrix(
   budget?: RequestBudget,
 ): Promise<MatrixText> {
   const options = { ...inOneGo(textBytes), maxOutputLength: Math.max(1, textBytes) };
-  return await perform(readMatrix(await decompress(bytes, options)), budget);
+  return await perform(readMatrix(await promisify(zstdDecompress)(bytes, options)), budget);
 }
 
 /** Avoids a thread pool round trip per 16 KiB. */
