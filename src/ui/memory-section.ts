@@ -8,7 +8,7 @@ export function memorySection({ owners }: MemoryView): Html {
     .filter(([, bytes]) => bytes > 0)
     .sort(([, a], [, b]) => b - a)
     .map(([owner, bytes]) => html`<li>${owner}: <b>${formatBytes(bytes)}</b></li>`);
-  return html`<section data-key="memory"><h2>Memory by owner</h2><ul>${rows}</ul></section>`;
+  return html`<section data-key="memory"><h2>Memory by owner</h2><ul>${rows}</ul><p>These are amounts set aside, not resident memory: <code>cuts</code> is kept free for writing blocks, and <code>runtime</code> for Node and its threads.</p></section>`;
 }
 
 export function memoryJson({ limitBytes, capacityBytes, owners }: MemoryView): object {
