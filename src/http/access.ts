@@ -10,8 +10,11 @@ export type Scope = (typeof SCOPES)[number];
 export interface AccessRule {
   /** The credential needs one of these. */
   readonly scopes: readonly Scope[];
-  /** "header": each tenant in `X-Scope-OrgID`. "all": the credential must be for `*`. */
-  readonly tenants: "header" | "all" | "none";
+  /**
+   * "header": each tenant in `X-Scope-OrgID`. "all": the credential must be for `*`.
+   * "own": as "header", but the credential's tenants stand in for a missing header, and an operator needs no other scope.
+   */
+  readonly tenants: "header" | "own" | "all" | "none";
   /** A request that names tenants is let in, because the handler keeps to `request.namedTenants`. */
   readonly narrows?: true;
 }
@@ -27,10 +30,10 @@ export const ACCESS_RULES = {
   rules: { scopes: ["rules"], tenants: "header" },
   /** Manages or deletes a tenant's data. */
   admin: { scopes: ["admin"], tenants: "header" },
-  /** A page that shows no tenant's data by itself, or checks the tenant in its URL. */
+  /** A page that shows no tenant's data by itself. */
   page: { scopes: ["read", "admin"], tenants: "none", narrows: true },
-  /** Shows or changes something of every tenant, or only of those that the request names. */
-  overview: { scopes: ["admin"], tenants: "all", narrows: true },
+  /** A page about the tenants in `request.namedTenants`, or without those about all (src/ui/visible-tenants.ts). */
+  team: { scopes: ["read"], tenants: "own", narrows: true },
   /** Metrics of the process, which name every tenant. */
   monitor: { scopes: ["read", "admin"], tenants: "all" },
   /** Shows or changes the process or the cluster. */
@@ -50,7 +53,7 @@ declare module "fastify" {
 
 /** Route options for the common cases: `app.get(path, OPERATOR, handler)`. */
 export const OPERATOR = { config: { access: "operator" } } as const;
-export const OVERVIEW = { config: { access: "overview" } } as const;
+export const TEAM = { config: { access: "team" } } as const;
 export const PUBLIC = { config: { access: "public" } } as const;
 
 export function changesState(request: FastifyRequest): boolean {

@@ -5,7 +5,7 @@
 import type { FastifyRequest } from "fastify";
 import { OpError } from "../base/errors.ts";
 import { ACCESS_RULES, type AccessRule } from "./access.ts";
-import { isOperator } from "./auth/credentials-file.ts";
+import { ALL_TENANTS, isOperator } from "./auth/credentials-file.ts";
 import type { HttpOptions } from "./options.ts";
 import { parseTenants, TENANT_HEADER } from "./tenancy.ts";
 
@@ -17,11 +17,15 @@ export function namedTenantRefusal(
   const { access } = request.routeOptions.config;
   const rule: AccessRule | undefined =
     access === undefined || access === "public" ? undefined : ACCESS_RULES[access];
-  if (rule?.tenants === "header" || request.is404) return undefined;
+  if (rule?.tenants === "header") return undefined;
   const { caller } = request;
   const header = multitenancyEnabled ? request.headers[TENANT_HEADER]?.toString() : undefined;
   request.seesAll = caller ? isOperator(caller) : credentialsFile === "" && header === undefined;
-  if (header === undefined || access === "public") return undefined;
+  if (access === "public" || request.is404) return undefined;
+  if (header === undefined) {
+    if (caller?.tenants.has(ALL_TENANTS) === false) request.namedTenants = [...caller.tenants];
+    return undefined;
+  }
   if (rule?.narrows !== true) {
     if (request.seesAll) return undefined;
     return new OpError(

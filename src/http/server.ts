@@ -58,7 +58,7 @@ declare module "fastify" {
     caller: Caller | undefined;
     /** On pages: whether the request is an operator's, who may see all tenants and the process. */
     seesAll: boolean;
-    /** On pages that narrow to them: the tenants in `X-Scope-OrgID`. */
+    /** On pages that narrow to them: the tenants in `X-Scope-OrgID`, or else of the credential. Undefined: all. */
     namedTenants: readonly string[] | undefined;
     /** Set by the error handler, for the request's log line. */
     failure: RequestFailure | undefined;

@@ -92,3 +92,10 @@ function common(lists: readonly (readonly string[])[]): readonly string[] {
   const [first = [], ...others] = lists;
   return first.filter((name) => others.every((names) => names.includes(name)));
 }
+
+/** Tests whether each tenant of a query is among `own`. Undefined stands for all tenants. */
+export function ownsAll(own: readonly string[] | undefined): (tenant: string) => boolean {
+  if (own === undefined) return () => true;
+  const names = new Set(own);
+  return (tenant) => tenant.split("|").every((name) => names.has(name));
+}

@@ -1,11 +1,12 @@
 /** The frame of every page, and how a page is sent. */
 
-import type { FastifyReply } from "fastify";
+import type { FastifyReply, FastifyRequest } from "fastify";
 import { type Html, html } from "./html.ts";
 import { withRelativeLinks } from "./links.ts";
-import { CARDINALITY_PATH } from "./paths.ts";
+import { CARDINALITY_PATH, TENANTS_PATH } from "./paths.ts";
 import { ACTIVE_PATH } from "./queries/tabs.ts";
 import { RULES_PATH } from "./rules/rules-source.ts";
+import { hasSeveralTenants } from "./visible-tenants.ts";
 
 /** Nothing from elsewhere, no inline script or style, no framing: injected markup could do nothing. */
 const CONTENT_SECURITY_POLICY = [
@@ -48,7 +49,7 @@ export interface Page {
 
 export function sendPage(reply: FastifyReply, frame: PageFrame, page: Page): FastifyReply {
   const { request } = reply;
-  const text = renderPage(frame, page, request.seesAll);
+  const text = renderPage(frame, page, request);
   return reply
     .type("text/html; charset=utf-8")
     .header("content-security-policy", CONTENT_SECURITY_POLICY)
@@ -58,7 +59,7 @@ export function sendPage(reply: FastifyReply, frame: PageFrame, page: Page): Fas
     .send(withRelativeLinks(text, request, frame.pathPrefix));
 }
 
-function renderPage(frame: PageFrame, page: Page, mayNavigate: boolean): string {
+function renderPage(frame: PageFrame, page: Page, request: FastifyRequest): string {
   const { pathPrefix, version } = frame;
   const { title, body, isLive = false, isWide = false, styles = [], scripts = [] } = page;
   const asset = (name: string): string => `${pathPrefix}/ui/${name}?v=${version}`;
@@ -78,7 +79,7 @@ ${["style.css", ...styles].map(
 <header>
 <a href="${pathPrefix}/"><span class="mark">M</span><b>Muninn</b></a>
 ${isLive ? liveBar : undefined}
-<nav>${mayNavigate ? navigation(frame) : undefined}</nav>
+<nav>${navigation(frame, request)}</nav>
 <button type="button" class="scheme" data-scheme-switch hidden></button>
 </header>
 <main>
@@ -93,18 +94,25 @@ ${[...(isLive ? ["live.js"] : []), ...scripts].map(
 `.text;
 }
 
-function navigation(frame: PageFrame): Html[] {
-  const { pathPrefix, ringPath, blocksPath, hasQueries, hasRules } = frame;
-  const links: readonly (readonly [path: string, text: string])[] = [
-    ...(hasQueries === true ? [["/", "Explore"] as const, [ACTIVE_PATH, "Queries"] as const] : []),
-    ...(hasRules === true ? [[RULES_PATH, "Rules"] as const] : []),
-    ...(frame.hasCardinality === true ? [[CARDINALITY_PATH, "Cardinality"] as const] : []),
-    ["/status", "Status"],
-    ...(ringPath === undefined ? [] : [[ringPath, "Ring"] as const]),
-    ...(blocksPath === undefined ? [] : [[blocksPath, "Blocks"] as const]),
-    ["/services", "Services"],
-    ["/ingester/tenants", "Tenants"],
-    [CONFIGURATION_PATH, "Configuration"],
+/** Only the pages that the request may open. */
+function navigation(frame: PageFrame, request: FastifyRequest): Html[] {
+  const { pathPrefix, ringPath, blocksPath, hasQueries, hasRules, hasCardinality } = frame;
+  const { seesAll, caller } = request;
+  const isTeam = seesAll || (caller?.scopes.has("read") ?? true);
+  const tenantsText = hasSeveralTenants(request) ? "Tenants" : "Tenant";
+  const links: readonly (readonly [string | undefined, string, isShown: boolean | undefined])[] = [
+    ["/", "Explore", isTeam && hasQueries],
+    [ACTIVE_PATH, "Queries", isTeam && hasQueries],
+    [RULES_PATH, "Rules", isTeam && hasRules],
+    [CARDINALITY_PATH, "Cardinality", isTeam && hasCardinality],
+    ["/status", "Status", seesAll],
+    [ringPath, "Ring", seesAll],
+    [blocksPath, "Blocks", seesAll],
+    ["/services", "Services", seesAll],
+    [TENANTS_PATH, tenantsText, isTeam],
+    [CONFIGURATION_PATH, "Configuration", seesAll],
   ];
-  return links.map(([path, text]) => html`<a href="${pathPrefix}${path}">${text}</a>`);
+  return links
+    .filter(([path, , isShown]) => path !== undefined && isShown === true)
+    .map(([path, text]) => html`<a href="${pathPrefix}${path}">${text}</a>`);
 }

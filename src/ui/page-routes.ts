@@ -1,6 +1,6 @@
 /** The routes of the pages. Their code is loaded when the first one is opened. */
 import type { FastifyInstance } from "fastify";
-import { OPERATOR, OVERVIEW } from "../http/access.ts";
+import { OPERATOR, TEAM } from "../http/access.ts";
 import {
   blocksPath,
   COMPACTOR_TENANTS_PATH,
@@ -18,7 +18,7 @@ import { ringPaths } from "./ring/ring-source.ts";
 
 type PageCode = typeof import("./page-code.ts");
 
-type RouteAccess = typeof OPERATOR | typeof OVERVIEW;
+type RouteAccess = typeof OPERATOR | typeof TEAM;
 
 const FORM_BYTES_MAX = 64 * 1024;
 
@@ -77,8 +77,8 @@ export function registerQueriesPages(
   options: FormPagesOptions,
   source: QueriesPagesSource,
 ): void {
-  form(app, ACTIVE_PATH, (code) => code.activeQueriesHandlers(options, source), OVERVIEW);
-  page(app, STATISTICS_PATH, (code) => code.statisticsHandler(options.frame, source), OVERVIEW);
+  form(app, ACTIVE_PATH, (code) => code.activeQueriesHandlers(options, source), TEAM);
+  page(app, STATISTICS_PATH, (code) => code.statisticsHandler(options.frame, source), TEAM);
 }
 
 export function registerBlocksPages(

@@ -6,7 +6,7 @@ import { must } from "../base/assert.ts";
 import type { Clock } from "../base/clock.ts";
 import { OpError } from "../base/errors.ts";
 import { wantsJson } from "../http/accept.ts";
-import { OPERATOR, OVERVIEW, PUBLIC } from "../http/access.ts";
+import { OPERATOR, PUBLIC, TEAM } from "../http/access.ts";
 import { requestParameters } from "../http/parameters.ts";
 import { registerAssets } from "./assets/routes.ts";
 import { type BlocksPagesSources, blocksLinks } from "./blocks-pages.ts";
@@ -112,11 +112,11 @@ export function registerPages(
   const { rules, cardinality } = sources;
   if (rules !== undefined) {
     const handler = onFirstUse((code) => code.rulesHandler(frame, rules));
-    app.get(RULES_PATH, OVERVIEW, handler);
+    app.get(RULES_PATH, TEAM, handler);
   }
   if (cardinality !== undefined) {
     const handler = onFirstUse((code) => code.cardinalityHandler(frame, cardinality));
-    app.get(CARDINALITY_PATH, { config: { access: "page" }, onRequest: cardinality.gate }, handler);
+    app.get(CARDINALITY_PATH, { ...TEAM, onRequest: cardinality.gate }, handler);
   }
   if (sources.blocks !== undefined) registerBlocksPages(app, frame, sources.blocks);
 
@@ -131,7 +131,7 @@ export function registerPages(
   const cardinalityPath = cardinality && options.pathPrefix + CARDINALITY_PATH;
   const ofTenants = { ...sources, ...connection, isCluster, cardinalityPath };
   const tenants = onFirstUse((code) => code.tenantsHandler(frame, ofTenants));
-  app.get(TENANTS_PATH, OPERATOR, tenants);
+  app.get(TENANTS_PATH, TEAM, tenants);
   const status = onFirstUse((code) =>
     code.statusHandler(frame, async (request) => ({
       ...connection,

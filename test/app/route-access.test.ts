@@ -19,9 +19,9 @@ import { during, newApp } from "./app-fixture.ts";
 /** What each path must ask for; the first match counts, and all other paths are the operator's. */
 const EXPECTED: readonly (readonly [RegExp, Access])[] = [
   [/^\/ready$|^\/prometheus\/$|\/-\/(ready|healthy)$|^\/ui\/|\/status\/buildinfo$/, "public"],
-  [/^\/(cardinality|graph)?$/, "page"],
+  [/^\/(graph)?$/, "page"],
   [/^\/metrics$/, "monitor"],
-  [/^\/queries(\/statistics)?$|^\/ruler\/rules$/, "overview"],
+  [/^\/queries(\/statistics)?$|^\/(ruler\/rules|cardinality|ingester\/tenants)$/, "team"],
   [/\/status\/(config|flags|runtimeinfo)$/, "operator"],
   [/\/api\/(v1|prom)\/(push|write|receive)$|^\/api\/v1\/upload\//, "write"],
   [/\/otlp\/v1\/metrics$/, "write"],
@@ -41,7 +41,8 @@ const CREDENTIALS: readonly TestCredential[] = [
 
 /** Who gets in, by the header X-Scope-OrgID. */
 function admitted(access: Access, tenant: string): readonly string[] {
-  if (["operator", "overview", "monitor"].includes(access)) return ["admin-all"];
+  if (["operator", "monitor"].includes(access)) return ["admin-all"];
+  if (access === "team") return ["admin-all", ...admitted("read", tenant)];
   if (access === "rules-read") return [...admitted("read", tenant), ...admitted("rules", tenant)];
   if (access === "page")
     return ["read-a", "read-all", "admin-a", "admin-all", "owner-ab", "person"];
@@ -135,14 +136,15 @@ test("every route lets in exactly the credentials with its scope and tenants", a
     }
     if (access === "public") continue;
     if (access === "monitor") assert.equal(await statusOf(route, bearer("read-all")), PASSED);
-    const isForTenant = ["write", "read", "rules", "rules-read", "admin"].includes(access);
+    const isForTenant = ["write", "read", "rules", "rules-read", "admin", "team"].includes(access);
     for (const tenant of isForTenant ? ["a", "b", "a|b", "a|c"] : ["a"]) {
       for (const { name } of CREDENTIALS) {
         const asToken = tenant === "b" ? basic(name, tokenOf(name)) : bearer(name);
         const headers = name === "person" ? basic(name, "secret") : asToken;
         const status = await statusOf(route, { ...headers, "x-scope-orgid": tenant });
-        // Only queries can be federated.
-        const isFederated = access === "read" && !route.url.endsWith("/user_limits");
+        // Only queries and pages take several tenants.
+        const isFederated =
+          ["read", "team"].includes(access) && !route.url.endsWith("/user_limits");
         const passed = tenant.includes("|") && !isFederated ? 400 : PASSED;
         const expected: number = admitted(access, tenant).includes(name) ? passed : 403;
         assert.equal(status, expected, `${where} by ${name} for ${tenant}`);

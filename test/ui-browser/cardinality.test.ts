@@ -71,7 +71,7 @@ test("from a series-limit rejection to its cause and the rule that drops it", {
     assert.equal((await ask("other", "team-a")).status, 403);
     assert.equal((await ask("admin")).status, 403);
     // As behind a gateway that sets the header.
-    assert.match((await ask("operator", "team-b")).body, /This tenant has no series/);
+    assert.equal((await ask("operator", "team-b")).status, 403);
     const own = await muninn.request("/cardinality", { headers: bearer("other") });
     assert.match(own.body, /Cardinality of team-b/);
   });

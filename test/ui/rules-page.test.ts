@@ -133,7 +133,7 @@ test("tenants are listed, and X-Scope-OrgID hides the others", async () => {
   assert.deepEqual((await get("", { ...asB, ...JSON_ACCEPTED })).json(), {
     tenants: [{ tenant: "team-b", groups: 0, problems: 1 }],
   });
-  assert.match((await get("tenant=team-a", asB)).body, /does not name the tenant team-a/);
+  assert.match((await get("tenant=team-a", asB)).body, /"team-a" is not among those of the request/);
   assert.equal((await get("tenant=team-a", JSON_ACCEPTED)).json().groups.length, 4);
   assert.match((await get("tenant=a/b")).body, /unsupported character/);
   const unlisted = await pageOf({ ...fakeRules(), tenants: () => undefined })("");

@@ -7,7 +7,7 @@ import { ACCESS_RULES, type AccessRule } from "../access.ts";
 import type { AuthMetrics } from "../metrics.ts";
 import { TENANT_HEADER, type TenancyOptions } from "../tenancy.ts";
 import { Authenticator, type Identity } from "./authenticator.ts";
-import { ALL_TENANTS, type Caller, parseCredentials } from "./credentials-file.ts";
+import { ALL_TENANTS, type Caller, isOperator, parseCredentials } from "./credentials-file.ts";
 
 type Done = (error?: Error) => void;
 
@@ -81,6 +81,7 @@ export class AccessGuard {
     const { access } = request.routeOptions.config;
     if (access === undefined || access === "public") return "this route declares no scope";
     const { scopes, tenants }: AccessRule = ACCESS_RULES[access];
+    if (tenants === "own" && isOperator(caller)) return undefined;
     if (!scopes.some((scope) => caller.scopes.has(scope))) {
       return `the credential "${caller.name}" lacks the scope ${scopes.join(" or ")}`;
     }

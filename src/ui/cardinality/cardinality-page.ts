@@ -5,14 +5,14 @@ import type { AnalysisCall, CardinalityAnalysis } from "../../api/cardinality-an
 import { limitOf, selectorOf } from "../../api/cardinality-parameters.ts";
 import { OpError } from "../../base/errors.ts";
 import type { TimeSlicer } from "../../base/time-slicer.ts";
-import { ALL_TENANTS } from "../../http/auth/credentials-file.ts";
 import { endedWith } from "../../http/disconnect.ts";
 import { answerFor } from "../../http/errors.ts";
 import { requestParameters } from "../../http/parameters.ts";
-import { parseTenant, type TenancyOptions, type TenantHook } from "../../http/tenancy.ts";
+import type { TenancyOptions, TenantHook } from "../../http/tenancy.ts";
 import { type Html, html } from "../html.ts";
 import { type PageFrame, sendPage } from "../layout.ts";
 import type { PageHandler } from "../page-handler.ts";
+import { chosenTenant } from "../visible-tenants.ts";
 import { growthView } from "./growth-view.ts";
 import { hrefWith, type PageContext, selectorOfMatchers } from "./parts.ts";
 import { seriesView } from "./series-view.ts";
@@ -24,7 +24,7 @@ export interface CardinalitySource extends TenancyOptions {
   /** Refuses requests while the process starts or stops. */
   readonly gate: TenantHook;
   readonly isCluster: boolean;
-  /** To offer to an operator. */
+  /** To offer to a request that may read all. */
   tenants(): Promise<readonly string[]>;
 }
 
@@ -59,7 +59,7 @@ const TENANTS_OFFERED = 200;
 export function cardinalityHandler(frame: PageFrame, source: CardinalitySource): PageHandler {
   return async (request, reply) => {
     const parameters = requestParameters(request);
-    const tenant = tenantOf(request, parameters, source);
+    const tenant = tenantOf(request, source);
     const gone = endedWith(reply);
     let content: Html;
     try {
@@ -80,33 +80,13 @@ ${form(parameters, shown)}${tenant === undefined ? undefined : navigation(parame
   };
 }
 
-/**
- * A browser cannot set the header, so the URL may name the tenant. The header wins, because a gateway may have set it, and the
- * credential is checked as for the API.
- */
-function tenantOf(
-  { namedTenants, caller }: FastifyRequest,
-  parameters: URLSearchParams,
-  { multitenancyEnabled, noAuthTenant }: TenancyOptions,
-): string | undefined {
-  const only =
-    caller?.tenants.size === 1 ? [...caller.tenants].find((one) => one !== ALL_TENANTS) : undefined;
-  const named = namedTenants?.join("|") || parameters.get("tenant") || only;
-  const parsed = multitenancyEnabled
-    ? parseTenant(named)
-    : ({ kind: "tenant", tenant: noAuthTenant } as const);
-  if (parsed.kind === "missing") return undefined;
-  if (parsed.kind === "invalid") throw new OpError("invalid-tenant", parsed.message);
-  const { tenant } = parsed;
-  if (caller === undefined) return tenant;
-  if (!caller.scopes.has("read")) {
+/** The page shows series, so an operator too needs the scope of the API. */
+function tenantOf(request: FastifyRequest, tenancy: TenancyOptions): string | undefined {
+  const { caller } = request;
+  if (caller?.scopes.has("read") === false) {
     throw new OpError("forbidden", `the credential "${caller.name}" lacks the scope read`);
   }
-  if (caller.tenants.has(tenant) || caller.tenants.has(ALL_TENANTS)) return tenant;
-  throw new OpError(
-    "forbidden",
-    `the credential "${caller.name}" is not for the tenant "${tenant}"`,
-  );
+  return tenancy.multitenancyEnabled ? chosenTenant(request) : tenancy.noAuthTenant;
 }
 
 async function view(
@@ -134,12 +114,10 @@ async function view(
 }
 
 async function tenantChoice(
-  { caller, seesAll }: FastifyRequest,
+  { namedTenants }: FastifyRequest,
   source: CardinalitySource,
 ): Promise<Html> {
-  const names = seesAll
-    ? await source.tenants()
-    : [...(caller?.tenants ?? [])].filter((name) => name !== ALL_TENANTS);
+  const names = namedTenants ?? (await source.tenants());
   const links = names
     .toSorted()
     .slice(0, TENANTS_OFFERED)

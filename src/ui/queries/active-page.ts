@@ -14,10 +14,10 @@ import { type PageFrame, sendPage } from "../layout.ts";
 import { redirectTo } from "../links.ts";
 import type { FormHandlers, FormPagesOptions, PageHandler } from "../page-handler.ts";
 import { type Column, sortedTable } from "../sorted-table.ts";
+import { visibleTenants } from "../visible-tenants.ts";
 import type { QueriesPagesSource } from "./queries-source.ts";
 import { queryLink, rangeText } from "./query-texts.ts";
 import { ACTIVE_PATH, queriesTabs } from "./tabs.ts";
-import { visibleTenants } from "./visible-tenants.ts";
 
 /** More rows than this help nobody in a browser; the JSON has all. */
 const ROWS_MAX = 500;

@@ -17,10 +17,10 @@ import { type Html, html } from "../html.ts";
 import { type PageFrame, sendPage } from "../layout.ts";
 import type { PageHandler } from "../page-handler.ts";
 import { type Column, sortedTable } from "../sorted-table.ts";
+import { visibleTenants } from "../visible-tenants.ts";
 import type { QueriesPagesSource } from "./queries-source.ts";
 import { blockingRule, queryLink, rangeText, type ShownQuery } from "./query-texts.ts";
 import { queriesTabs, STATISTICS_PATH } from "./tabs.ts";
-import { visibleTenants } from "./visible-tenants.ts";
 
 /** Of each table; the JSON has all. */
 const ROWS_MAX = 100;

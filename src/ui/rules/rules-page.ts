@@ -4,15 +4,14 @@ import type { FastifyReply } from "fastify";
 import { OpError } from "../../base/errors.ts";
 import { wantsJson } from "../../http/accept.ts";
 import { requestParameters } from "../../http/parameters.ts";
-import { parseTenant } from "../../http/tenancy.ts";
 import type { RuleGroups } from "../../query/rules-service.ts";
 import { formatCount } from "../format.ts";
 import { type Html, html } from "../html.ts";
 import { type PageFrame, sendPage } from "../layout.ts";
 import type { PageHandler } from "../page-handler.ts";
-import { visibleTenants } from "../queries/visible-tenants.ts";
 import type { Column } from "../sorted-table.ts";
 import { verdictCard } from "../verdict.ts";
+import { chosenTenant, hasSeveralTenants, visibleTenants } from "../visible-tenants.ts";
 import { pagedTable } from "./paged-table.ts";
 import type { RuledTenant, RulesPageSource } from "./rules-source.ts";
 import { tenantRules } from "./tenant-rules.ts";
@@ -23,17 +22,14 @@ export function rulesHandler(frame: PageFrame, source: RulesPageSource): PageHan
     sendPage(reply, frame, { title: "Rules and alerts", isLive: true, isWide: true, body });
   return async (request, reply) => {
     const parameters = requestParameters(request);
-    const isVisible = visibleTenants(request);
-    const chosen = parseTenant(onlyTenant ?? parameters.get("tenant") ?? undefined);
-    if (chosen.kind === "invalid") throw new OpError("invalid-tenant", chosen.message);
-    if (chosen.kind === "missing") {
-      const tenants = source.tenants()?.filter(({ tenant }) => isVisible(tenant));
+    // A program that names no tenant in the URL gets the list, however short.
+    const isList = wantsJson(request) && !parameters.get("tenant");
+    const tenant = onlyTenant ?? (isList ? undefined : chosenTenant(request));
+    if (tenant === undefined) {
+      const isVisible = visibleTenants(request);
+      const tenants = source.tenants()?.filter((one) => isVisible(one.tenant));
       if (wantsJson(request)) return reply.send({ tenants: tenants ?? null });
       return send(reply, tenantList(tenants, parameters));
-    }
-    const { tenant } = chosen;
-    if (!isVisible(tenant)) {
-      throw new OpError("invalid-tenant", `X-Scope-OrgID does not name the tenant ${tenant}`);
     }
     const found = groupsOf(source, tenant, parameters, reply);
     if (wantsJson(request)) return reply.send({ tenant, ...(await found) });
@@ -47,7 +43,8 @@ export function rulesHandler(frame: PageFrame, source: RulesPageSource): PageHan
         return verdictCard({ tone: "bad", title, facts: [error.message], advice });
       },
     );
-    const whose = html`<p class="soft" data-key="tenant">Tenant <b>${tenant}</b> · <a href="?">All tenants</a></p>`;
+    const back = hasSeveralTenants(request) ? html` · <a href="?">All tenants</a>` : undefined;
+    const whose = html`<p class="soft" data-key="tenant">Tenant <b>${tenant}</b>${back}</p>`;
     return send(reply, html`${HEADING}${onlyTenant === undefined ? whose : undefined}${body}`);
   };
 }

@@ -1,9 +1,8 @@
 /** Tenants: their usage against their limits, what was rejected, and their heads in this process. */
 
-import { OpError } from "../../base/errors.ts";
+import type { FastifyRequest } from "fastify";
 import { wantsJson } from "../../http/accept.ts";
 import { requestParameters } from "../../http/parameters.ts";
-import { parseTenant } from "../../http/tenancy.ts";
 import { formatBytes, formatCount, formatRate, formatShare, formatTime } from "../format.ts";
 import { type Html, html } from "../html.ts";
 import { type PageFrame, sendPage } from "../layout.ts";
@@ -17,6 +16,7 @@ import type {
   Usage,
   UsageSource,
 } from "../views.ts";
+import { chosenTenant, hasSeveralTenants, visibleTenants } from "../visible-tenants.ts";
 import {
   cardinalityLink,
   rejectionJson,
@@ -41,33 +41,51 @@ export function tenantsHandler(frame: PageFrame, sources: TenantsSources): PageH
   return async (request, reply) => {
     const { health } = sources;
     if (wantsJson(request)) {
-      const rejected = await health?.clusterRejections(undefined);
+      const rejected = await visibleRejections(sources, request);
       const own = rejected && {
         node: health?.node,
         rejections: rejected.rejections.map(rejectionJson),
         warnings: rejected.warnings,
       };
-      return reply.send({ tenants: await sources.tenants(), ...own });
+      return reply.send({ tenants: await visibleHeads(sources, request), ...own });
     }
-    const parameters = requestParameters(request);
-    const chosen = parseTenant(parameters.get("tenant") ?? undefined);
-    if (chosen.kind === "invalid") throw new OpError("invalid-tenant", chosen.message);
-    const body =
-      chosen.kind === "tenant"
-        ? await oneTenant(sources, chosen.tenant, parameters)
-        : await allTenants(sources, parameters);
+    const tenant = chosenTenant(request);
+    const body = await (tenant === undefined
+      ? allTenants(sources, request)
+      : oneTenant(sources, tenant, request));
     return sendPage(reply, frame, { title: "Tenants", isLive: true, isWide: true, body });
   };
 }
 
-async function allTenants(sources: TenantsSources, parameters: URLSearchParams): Promise<Html> {
+async function visibleHeads(
+  sources: TenantsSources,
+  request: FastifyRequest,
+): Promise<TenantView[]> {
+  const isVisible = visibleTenants(request);
+  return (await sources.tenants()).filter(({ tenant }) => isVisible(tenant));
+}
+
+async function visibleRejections(
+  { health }: TenantsSources,
+  request: FastifyRequest,
+): Promise<ClusterRejections | undefined> {
+  const only = hasSeveralTenants(request) ? undefined : request.namedTenants?.[0];
+  const found = await health?.clusterRejections(only);
+  const isVisible = visibleTenants(request);
+  return (
+    found && { ...found, rejections: found.rejections.filter(({ tenant }) => isVisible(tenant)) }
+  );
+}
+
+async function allTenants(sources: TenantsSources, request: FastifyRequest): Promise<Html> {
+  const parameters = requestParameters(request);
   const [usage, rejected] = await Promise.all([
     sources.usage?.cluster(),
-    sources.health?.clusterRejections(undefined),
+    visibleRejections(sources, request),
   ]);
-  const heads = await sources.tenants();
+  const heads = await visibleHeads(sources, request);
   const names = new Set([
-    ...(usage?.tenants ?? []),
+    ...(request.namedTenants ?? usage?.tenants ?? []),
     ...heads.map(({ tenant }) => tenant),
     ...(rejected?.rejections.map(({ tenant }) => tenant) ?? []),
   ]);
@@ -75,7 +93,7 @@ async function allTenants(sources: TenantsSources, parameters: URLSearchParams):
   const isEmpty = names.size === 0 && !usage?.warnings.length && !rejected?.warnings.length;
   return html`<h1>Tenants</h1>
 ${warnings(usage)}
-${isEmpty ? html`<section><p>No tenant has sent anything yet. The <a href="../status">status page</a> shows how.</p></section>` : undefined}
+${isEmpty ? html`<section><p>No tenant has sent anything yet.${request.seesAll ? html` The <a href="../status">status page</a> shows how.` : undefined}</p></section>` : undefined}
 ${rejections(sources, rejected)}
 ${usage && names.size > 0 ? usageSection(usage, [...names], parameters) : undefined}
 ${headsSection(sources, heads, parameters)}`;
@@ -84,7 +102,7 @@ ${headsSection(sources, heads, parameters)}`;
 async function oneTenant(
   sources: TenantsSources,
   tenant: string,
-  parameters: URLSearchParams,
+  request: FastifyRequest,
 ): Promise<Html> {
   const [usage, details = [], rejected] = await Promise.all([
     sources.usage?.cluster(),
@@ -98,14 +116,15 @@ async function oneTenant(
     ...details,
   ];
   const heads = (await sources.tenants()).filter((view) => view.tenant === tenant);
-  return html`<h1>Tenant ${tenant}</h1><p class="soft" data-key="back"><a href="?">All tenants</a></p>
+  const back = html`<p class="soft" data-key="back"><a href="?">All tenants</a></p>`;
+  return html`<h1>Tenant ${tenant}</h1>${hasSeveralTenants(request) ? back : undefined}
 ${warnings(usage)}
 ${rejections(sources, rejected)}
-<section data-key="usage"><h2>Usage and limits</h2><p class="soft">Across all ingesters unless a row says otherwise. Change a limit under <code>overrides</code> in the runtime configuration, or for all tenants under <code>limits</code>.</p>
+<section data-key="usage"><h2>Usage and limits</h2><p class="soft">Across all ingesters unless a row says otherwise. An operator changes a limit under <code>overrides</code> in the runtime configuration, or for all tenants under <code>limits</code>.</p>
 <div class="scroll"><table><thead><tr><th>What</th><th>Usage</th><th>Limit</th></tr></thead><tbody>
 ${rows?.map((row) => html`<tr><td class="long">${row.title}</td><td>${meter(row)}</td><td><code>${row.setting}</code></td></tr>`)}
 </tbody></table></div><p>${cardinalityLink(sources.cardinalityPath, tenant)}</p></section>
-${headsSection(sources, heads, parameters)}`;
+${headsSection(sources, heads, requestParameters(request))}`;
 }
 
 function warnings(usage: ClusterUsage | undefined): Html[] | undefined {
