@@ -86,6 +86,7 @@ test("a group shows all its rules, and a search the rules that match", async () 
   assert.deepEqual(await names("namespace=shop&group=availability"), ["TargetDown", "QueueFull"]);
   assert.deepEqual(await names("show=rules&search=MEMORY_BYTES"), ["job:memory:rate5m"]);
   assert.deepEqual(await names("show=rules&search=totals"), ["job:up:sum"]);
+  assert.match((await get("tenant=team-a&search=job:up")).body, /<b>job:up:sum</);
   assert.match((await get("tenant=team-a&search=nothing")).body, /No rule matches/);
   assert.match((await get("tenant=team-c")).body, /This tenant has no rules/);
 });
@@ -133,7 +134,10 @@ test("tenants are listed, and X-Scope-OrgID hides the others", async () => {
   assert.deepEqual((await get("", { ...asB, ...JSON_ACCEPTED })).json(), {
     tenants: [{ tenant: "team-b", groups: 0, problems: 1 }],
   });
-  assert.match((await get("tenant=team-a", asB)).body, /"team-a" is not among those of the request/);
+  assert.match(
+    (await get("tenant=team-a", asB)).body,
+    /"team-a" is not among those of the request/,
+  );
   assert.equal((await get("tenant=team-a", JSON_ACCEPTED)).json().groups.length, 4);
   assert.match((await get("tenant=a/b")).body, /unsupported character/);
   const unlisted = await pageOf({ ...fakeRules(), tenants: () => undefined })("");

@@ -38,7 +38,7 @@ export function tenantRules({ groups, warnings }: RuleGroups, view: RulesView): 
   const chosen = lists.find(({ name }) => name === parameters.get("show"));
   const usual = isOneGroup
     ? lists.filter(({ name }) => ["firing", "pending", "groups", "rules"].includes(name))
-    : lists.filter(({ name }) => name !== "rules");
+    : lists.filter(({ name }) => name !== "rules" || searchOf(view) !== "");
   const sections =
     chosen === undefined
       ? usual.filter(({ count }) => count > 0).map((list) => list.section(list === usual.at(-1)))
