@@ -42,6 +42,7 @@ export function rulerOptions(config: Config, hostName: string): RulerOptions {
     pollIntervalMs: Math.min(ruler.pollIntervalMs, pollMsMax),
     lookbackMs: config.querier.lookbackDeltaMs,
     externalUrl,
+    multitenancyEnabled: auth.multitenancyEnabled,
     linkTo: (plan, expr) => sourceLink(links, plan, expr),
   };
 }

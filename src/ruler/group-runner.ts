@@ -27,13 +27,12 @@ import { ProvisionalAlerts } from "./provisional-alerts.ts";
 import type { Rule } from "./rules/types.ts";
 import { SENDER_POLL_MS, type Senders } from "./senders.ts";
 import { Sleeper } from "./sleeper.ts";
+import type { TemplateLinks } from "./source-link.ts";
 import type { StaleSeries } from "./stale-series.ts";
 import { CLOCK_AHEAD_MS_MAX, type Progress } from "./store/state-format.ts";
 import type { StateStore } from "./store/state-store.ts";
 
-export interface RunnerOptions extends CatchUpOptions, OutboxOptions {
-  readonly externalUrl: string;
-}
+export interface RunnerOptions extends CatchUpOptions, OutboxOptions, TemplateLinks {}
 
 export interface RunnerDependencies {
   readonly io: RuleIo;

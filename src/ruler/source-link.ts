@@ -1,10 +1,22 @@
 /** The source link of an alert: its query in Explore, Muninn's or Grafana's. */
 import type { GroupPlan } from "./plan.ts";
 
-export interface LinkOptions {
+export interface TemplateLinks {
   readonly externalUrl: string;
+  /** Absent: links name no tenant. */
+  readonly multitenancyEnabled?: boolean;
+}
+
+export interface LinkOptions extends TemplateLinks {
   readonly grafanaUrl: string;
-  readonly multitenancyEnabled: boolean;
+}
+
+/** The tenant whose series the group's queries read, if a link has to name it. */
+export function linkedTenant(
+  { multitenancyEnabled = false }: TemplateLinks,
+  { group, tenant }: GroupPlan["stored"],
+): string | undefined {
+  return multitenancyEnabled ? group.sourceTenants.join("|") || tenant : undefined;
 }
 
 /** Go's URL parser refuses these, and JavaScript's may not: a lone %, a control character, an odd host. */
@@ -20,8 +32,8 @@ function exploreLink(options: LinkOptions, { stored, limits }: GroupPlan, expr: 
   const base = (url: string): string => url.replace(/\/+$/, "");
   if (options.grafanaUrl === "") {
     const parameters = new URLSearchParams({ query: expr });
-    const tenant = stored.group.sourceTenants.join("|") || stored.tenant;
-    if (options.multitenancyEnabled) parameters.set("tenant", tenant);
+    const tenant = linkedTenant(options, stored);
+    if (tenant !== undefined) parameters.set("tenant", tenant);
     return `${base(options.externalUrl)}/?${parameters.toString()}`;
   }
   const uid = limits.rulerGrafanaDatasourceUid;

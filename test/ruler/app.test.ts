@@ -381,15 +381,16 @@ test("a namespace's limits replace the tenant's, and count only its own groups [
 test("the links of graphLink and tableLink open their query in Explore [slow]", async () => {
   const { server, call, data, toNextTen, stop } = await start(["-ruler.external.url=http://m/"]);
   const link = (view: string) => `{{ $externalURL }}{{ ${view}Link "a{b='&'}" }}`;
-  const annotations = { graph: link("graph"), table: link("table") };
+  // A tenant that the template appends wins.
+  const annotations = { graph: link("graph"), table: `${link("table")}&tenant=u` };
   await call("POST", `${CONFIG}/ns`, { ...GROUP, rules: [{ alert: "A", expr: "1", annotations }] });
   await toNextTen();
   const [alert] = (await data("alerts")).alerts;
-  for (const view of ["graph", "table"]) {
+  for (const [view, tenant] of Object.entries({ graph: "t", table: "u" })) {
     const path = alert.annotations[view].slice("http://m".length);
     const url = new URL((await fetch(`http://127.0.0.1:${portOf(server)}${path}`)).url);
     assert.equal(url.pathname, "/");
-    assert.deepEqual(Object.fromEntries(url.searchParams), { query: "a{b='&'}", view });
+    assert.deepEqual(Object.fromEntries(url.searchParams), { query: "a{b='&'}", view, tenant });
   }
   await stop();
 });

@@ -9,6 +9,7 @@ import type { HiddenSamples, VectorRequest } from "../../query/vector-service.ts
 import { Claim } from "../memory.ts";
 import { type GroupPlan, LOOKBACK_MS } from "../plan.ts";
 import type { Rule } from "../rules/types.ts";
+import { linkedTenant, type TemplateLinks } from "../source-link.ts";
 import { type MatchDependencies, matchAlerts } from "./alert-templates.ts";
 import { type Alerts, advance, bytesOfAlerts, type Match, mapAlerts, NO_ALERTS } from "./alerts.ts";
 import { paced } from "./pace.ts";
@@ -30,7 +31,7 @@ import { bytesOfState, carryOver, type Outcome, type RuleState } from "./rule-st
 export interface EvaluatorDependencies {
   readonly io: RuleIo;
   readonly clock: Clock;
-  readonly options: { readonly externalUrl: string; readonly forGracePeriodMs: number };
+  readonly options: TemplateLinks & { readonly forGracePeriodMs: number };
   /** Absent: unlimited. */
   readonly memory?: ProcessMemory | undefined;
   /** Called after each evaluation of a rule, with the kind of failure if there was one. */
@@ -322,7 +323,8 @@ export class GroupEvaluator {
     const { timeMs, sampleMs, signal, warnings, memory } = step;
     const query: MatchDependencies["query"] = async (expr, checkSize) =>
       (await io.query(stored, { query: expr, timeMs: sampleMs, checkSize }, signal)).samples;
-    const context = { externalLabels, externalUrl: options.externalUrl, timeMs };
+    const linkTenant = linkedTenant(options, stored);
+    const context = { externalLabels, externalUrl: options.externalUrl, linkTenant, timeMs };
     const deps = { clock, tenant: stored.tenant, signal, warnings, memory, query };
     return matchAlerts(rule, samples, context, deps);
   }

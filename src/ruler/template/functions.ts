@@ -73,8 +73,8 @@ const PROMETHEUS: Readonly<Record<string, Callable>> = {
   title: ofText(title),
   toUpper: ofText(toUpper),
   toLower: ofText(toLower),
-  graphLink: ofText((expr) => `/graph?g0.expr=${queryEscape(expr)}&g0.tab=0`),
-  tableLink: ofText((expr) => `/graph?g0.expr=${queryEscape(expr)}&g0.tab=1`),
+  graphLink: queryLink(0),
+  tableLink: queryLink(1),
   urlQueryEscape: ofText(queryEscape),
   stripPort: ofText((address) => splitHostPort(address).host),
   stripDomain: ofText(stripDomain),
@@ -94,6 +94,13 @@ const PROMETHEUS: Readonly<Record<string, Callable>> = {
 export const FUNCTIONS: ReadonlyMap<string, Callable> = new Map(
   Object.entries({ ...BUILTINS, ...PROMETHEUS }),
 );
+
+function queryLink(tab: number): Callable {
+  return ofText((expr, { template: { linkTenant } }) => {
+    const tenant = linkTenant === undefined ? "" : `&tenant=${queryEscape(linkTenant)}`;
+    return `/graph?g0.expr=${queryEscape(expr)}&g0.tab=${tab}${tenant}`;
+  });
+}
 
 function ofFloat(call: (value: number) => Value): Callable {
   return ofAny((value) => call(toFloat(value)));

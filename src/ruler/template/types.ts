@@ -12,6 +12,8 @@ export interface TemplateContext {
   readonly sample: TemplateSample;
   readonly externalLabels: Labels;
   readonly externalUrl: string;
+  /** The tenant that `graphLink` and `tableLink` name. Absent: none, as in Prometheus. */
+  readonly linkTenant?: string | undefined;
   /** The evaluation time, for `now`. */
   readonly timeMs: number;
   /** An instant query at the evaluation time. A scalar is one sample without labels. */

@@ -21,7 +21,9 @@ export function registerExplore(
     const given = request.query as Record<string, string | string[] | undefined>;
     const view = given["g0.tab"] === "1" ? "table" : "graph";
     const search = new URLSearchParams({ query: String(given["g0.expr"] ?? ""), view });
-    if (given["tenant"] !== undefined) search.set("tenant", String(given["tenant"]));
+    // A template may append a tenant of its own choice to the link.
+    const tenant = [given["tenant"]].flat().at(-1);
+    if (tenant !== undefined) search.set("tenant", tenant);
     return reply.redirect(`./?${search.toString()}`, 302);
   });
   if (bundle === undefined) {
