@@ -2,6 +2,8 @@
 
 import type { Buffer } from "node:buffer";
 import type { RequestBudget } from "../base/work.ts";
+import type { PolicyUse } from "../http/label-policy.ts";
+import type { LabelPolicy } from "../model/label-policy.ts";
 import type { QueryStats } from "../query/stats.ts";
 import type { WindowedQuery } from "../query/window.ts";
 import type { JsonParts } from "./json.ts";
@@ -12,6 +14,8 @@ export interface ApiRoute {
   readonly path: string;
   /** Metric label. Operations that start with "query" are logged with their stats. */
   readonly op: string;
+  /** Absent: it refuses a request that has a label policy. */
+  readonly policy?: PolicyUse;
   /** Rejects federated requests (`X-Scope-OrgID: a|b`). */
   readonly isForOneTenant?: boolean;
   /** Also served without `/prometheus`. */
@@ -30,6 +34,8 @@ export interface RawResponse {
 
 export interface Call {
   readonly tenant: string;
+  /** Undefined: all series of the tenant. */
+  readonly policy: LabelPolicy | undefined;
   readonly parameters: URLSearchParams;
   /** Empty unless POST. */
   readonly body: Buffer;

@@ -81,6 +81,7 @@ export class ApiServer {
     whenClosed(reply, () => memory.close());
     const call: Call = {
       tenant,
+      policy: request.policy,
       parameters: requestParameters(request),
       body,
       labelName: (request.params as { name?: string }).name ?? "",

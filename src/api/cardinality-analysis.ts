@@ -39,7 +39,7 @@ const PRESENT_MS = 5 * 60_000;
 const BATCHED_METRICS_MAX = 200;
 const GROWTH_METRICS_MAX = 50_000;
 
-export type AnalysisCall = Pick<Call, "tenant" | "parameters" | "signal" | "budget">;
+export type AnalysisCall = Pick<Call, "tenant" | "policy" | "parameters" | "signal" | "budget">;
 
 /** `querier` must be one that records no use. */
 export interface AnalysisDependencies
@@ -166,6 +166,11 @@ export class CardinalityAnalysis {
   }
 
   async usage(call: AnalysisCall): Promise<UsageAnalysis> {
+    if (call.policy !== undefined) {
+      const message =
+        "the use of metrics is recorded for the whole tenant, and this request may see only some of its series";
+      throw new OpError("forbidden", message);
+    }
     const { parameters } = call;
     const limit = limitOf(parameters);
     const options: Pick<UsageRequest, "unusedForMs" | "ignoreGap"> = {
@@ -207,12 +212,13 @@ export class CardinalityAnalysis {
   }
 
   #statistics(
-    { tenant, signal, budget }: AnalysisCall,
+    { tenant, policy, signal, budget }: AnalysisCall,
     request: Omit<LabelStatisticsRequest, "sizeMaxBytes">,
   ): Promise<WithWarnings<LabelStatistics>> {
     const sizeMaxBytes = this.#limitsOf(tenant).labelNamesAndValuesResultsMaxSizeBytes;
     return this.#deps.statistics.labelStatistics(tenant, {
       ...request,
+      policy,
       sizeMaxBytes,
       signal,
       budget,
@@ -220,7 +226,7 @@ export class CardinalityAnalysis {
   }
 
   async #countsByName(
-    { tenant, signal }: AnalysisCall,
+    { tenant, policy, signal }: AnalysisCall,
     query: string,
     timeMs: number,
     warnings: Set<string>,
@@ -228,7 +234,7 @@ export class CardinalityAnalysis {
     const limits = this.#limitsOf(tenant);
     const window = { query, startMs: timeMs, endMs: timeMs, stepMs: 0 };
     this.#blocked.check(window, limits.blockedQueries, parseOptions(limits));
-    const request = { ...window, lookbackMs: undefined, timeoutMs: undefined, limit: 0 };
+    const request = { ...window, policy, lookbackMs: undefined, timeoutMs: undefined, limit: 0 };
     // Replicas are series too.
     const found = await this.#deps.querier.query(tenant, { ...request, replicaLabels: [] }, signal);
     for (const warning of found.warnings) warnings.add(warning);

@@ -1,10 +1,12 @@
 /** Caches cardinality results, which scan all series, for the tenant's TTL. */
+
 import { Buffer } from "node:buffer";
 import { createHash } from "node:crypto";
 import type { Counter } from "prom-client";
 import { SharedWork } from "../base/shared-work.ts";
 import type { Cache } from "../cache/cache.ts";
 import { lengthOf } from "../http/long-body.ts";
+import { policyKey } from "../model/label-policy.ts";
 import type { Call } from "./api-route.ts";
 import type { JsonParts } from "./json.ts";
 
@@ -63,6 +65,6 @@ export class CardinalityCache {
 function keyOf(call: Call, about: string): string {
   const parameters = new URLSearchParams(call.parameters);
   parameters.sort();
-  const request = JSON.stringify([about, parameters.toString()]);
+  const request = JSON.stringify([about, parameters.toString()]) + policyKey(call.policy);
   return `cardinality:${call.tenant}:${createHash("sha256").update(request).digest("base64url")}`;
 }

@@ -41,6 +41,7 @@ export function cardinalityRoutes(
   ): ApiRoute => ({
     ...common,
     path: `cardinality/${name}`,
+    policy: "filters",
     handle: async (call) => {
       const limits = deps.limits.forTenant(call.tenant);
       checkEnabled(call.tenant, limits);
@@ -73,7 +74,7 @@ export function cardinalityRoutes(
 
 /** `names` empty: all labels. */
 async function statisticsOf(
-  { tenant, parameters, signal, budget }: Call,
+  { tenant, policy, parameters, signal, budget }: Call,
   { statistics, clock }: ApiDependencies,
   limits: Limits,
   names: readonly string[],
@@ -81,6 +82,7 @@ async function statisticsOf(
   const activeSinceMs = clock.nowMs() - ACTIVE_SERIES_IDLE_MS;
   return await statistics.labelStatistics(tenant, {
     matchers: selectorOf(parameters) ?? [],
+    policy,
     names,
     activeSinceMs: isActiveOnly(parameters) ? activeSinceMs : undefined,
     valuesMax: 0,
@@ -91,14 +93,14 @@ async function statisticsOf(
 }
 
 async function activeSeries(
-  { tenant, parameters, signal }: Call,
+  { tenant, policy, parameters, signal }: Call,
   { querier, clock }: ApiDependencies,
   limits: Limits,
 ): Promise<CardinalityResult> {
   const matchers = selectorOf(parameters);
   if (matchers === undefined) throw badData("missing 'selector' parameter");
   const startMs = clock.nowMs() - ACTIVE_SERIES_IDLE_MS;
-  const query = { startMs, endMs: TIME_MAX_MS, matcherSets: [matchers], limit: 0 };
+  const query = { startMs, endMs: TIME_MAX_MS, matcherSets: [matchers], policy, limit: 0 };
   const { body, warnings } = await querier.series(tenant, query, signal);
   const end = warnings.length === 0 ? "}" : `,"warnings":${JSON.stringify(warnings)}}`;
   const compute = [Buffer.from('{"data":'), body, Buffer.from(end)];

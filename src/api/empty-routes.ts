@@ -31,6 +31,7 @@ function empty(
     methods: ["GET"],
     path,
     op: path,
+    policy: "no-series",
     handle: async ({ parameters }) => {
       check(parameters);
       return success(text, NO_ANNOTATIONS);

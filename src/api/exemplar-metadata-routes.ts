@@ -32,7 +32,8 @@ export function exemplarMetadataRoutes({
       methods: ["GET", "POST"],
       path: "query_exemplars",
       op: "exemplars",
-      handle: async ({ tenant, parameters, signal, budget, stats }) => {
+      policy: "filters",
+      handle: async ({ tenant, policy, parameters, signal, budget, stats }) => {
         const startMs = optionalTimeMs(parameters, "start", TIME_MIN_MS);
         const endMs = optionalTimeMs(parameters, "end", TIME_MAX_MS);
         if (endMs < startMs) throw badData("end timestamp must not be before start timestamp");
@@ -49,6 +50,7 @@ export function exemplarMetadataRoutes({
           endMs,
           partialResponse: optionalBoolean(parameters, "partial_response"),
           replicaLabels: replicaLabelsOf(parameters),
+          policy,
           signal,
           stats,
         });
@@ -60,12 +62,14 @@ export function exemplarMetadataRoutes({
       methods: ["GET"],
       path: "metadata",
       op: "metadata",
-      handle: async ({ tenant, parameters, signal, budget, stats }) => {
+      policy: "filters",
+      handle: async ({ tenant, policy, parameters, signal, budget, stats }) => {
         const limit = optionalInteger(parameters, "limit") ?? -1;
         const perMetric = optionalInteger(parameters, "limit_per_metric") ?? -1;
         const metric = parameters.get("metric") ?? "";
         const { items, warnings } = await exemplarsAndMetadata.metadata(tenant, {
           metric,
+          policy,
           signal,
           stats,
         });

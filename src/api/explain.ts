@@ -2,6 +2,7 @@
 
 import { OpError } from "../base/errors.ts";
 import { inTurn } from "../base/work.ts";
+import type { LabelPolicy } from "../model/label-policy.ts";
 import type { SelectorPlan } from "../promql/plan/reads.ts";
 import { QueryDeadline } from "../query/deadline.ts";
 import type { ReadEstimate } from "../query/estimates.ts";
@@ -18,7 +19,7 @@ const LOOKUP_TIMEOUT_MS = 2_000;
 /** Takes the parameters of `query_range`, or of `query` if there is no `step`. */
 export async function explainQuery(
   { querier, estimates, clock }: Pick<ApiDependencies, "querier" | "estimates" | "clock">,
-  { tenant, parameters, signal, budget }: Call,
+  { tenant, policy, parameters, signal, budget }: Call,
   options: Omit<QueryRequest, keyof QueryWindow | "limit">,
   nowMs: number,
 ): Promise<JsonParts> {
@@ -28,7 +29,7 @@ export async function explainQuery(
   const { plan, text, selectors } = await inTurn(budget, () =>
     querier.explain(tenant, { ...window, limit, ...options }),
   );
-  const inIngesters = (await estimates.of(tenant, selectors, signal)) ?? [];
+  const inIngesters = (await estimates.of(tenant, selectors, signal, policy)) ?? [];
   const reads: ReadEstimate[] = [];
   const lines = [text, ""];
   const deadline = new QueryDeadline(LOOKUP_TIMEOUT_MS, signal, clock);
@@ -36,7 +37,7 @@ export async function explainQuery(
     for (const [i, selector] of selectors.entries()) {
       const estimate = inIngesters[i];
       if (estimate === undefined) break;
-      const read = corrected(estimate, await lookUp(querier, tenant, selector, deadline));
+      const read = corrected(estimate, await lookUp(querier, tenant, policy, selector, deadline));
       reads.push({ series: read.series, chunks: read.chunks });
       lines.push(`read ${i + 1}: ${read.text}`);
     }
@@ -63,10 +64,11 @@ interface Lookup {
 async function lookUp(
   querier: ApiDependencies["querier"],
   tenant: string,
+  policy: LabelPolicy | undefined,
   { matchers, minTimeMs: startMs, maxTimeMs: endMs }: SelectorPlan,
   deadline: QueryDeadline,
 ): Promise<Lookup> {
-  const query = { matcherSets: [matchers], startMs, endMs, limit: LOOKUP_SERIES_MAX };
+  const query = { matcherSets: [matchers], policy, startMs, endMs, limit: LOOKUP_SERIES_MAX };
   try {
     deadline.signal.throwIfAborted();
     const found = await deadline.race(querier.series(tenant, query, deadline.signal));

@@ -25,12 +25,14 @@ export function expressionRoutes({ limits }: ApiDependencies): readonly ApiRoute
       methods,
       path: "format_query",
       op: "format_query",
+      policy: "no-series",
       handle: async (call) => answer(call, printPretty),
     },
     {
       methods,
       path: "parse_query",
       op: "parse_query",
+      policy: "no-series",
       handle: async (call) => answer(call, astJson),
     },
   ];

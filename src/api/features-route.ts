@@ -17,6 +17,7 @@ export function featuresRoute({ limits }: ApiDependencies, engine: EngineOptions
     methods: ["GET"],
     path: "features",
     op: "features",
+    policy: "no-series",
     handle: async ({ tenant }) => {
       const all = features(parseOptions(limits.forTenant(tenant)), engine);
       return success(JSON.stringify(all), NO_ANNOTATIONS);

@@ -26,10 +26,11 @@ export function federateRoute(
     methods: ["GET"],
     path: "/federate",
     op: "query_federate",
+    policy: "filters",
     isAlsoAtRoot: true,
     ownsResponse: true,
     handle: async (call) => {
-      const { tenant, parameters, signal, stats } = call;
+      const { tenant, policy, parameters, signal, stats } = call;
       const exposition = negotiateExposition(call.accept);
       const headers = { "content-type": expositionType(exposition) };
       const selectors = await perform(
@@ -45,7 +46,7 @@ export function federateRoute(
       }
       const times = { minTimeMs: nowMs - lookbackMs, maxTimeMs: nowMs };
       const questions = selectors.map((matchers) => ({ matchers, ...times }));
-      const request = { questions, acceptedTypes: [], exposition };
+      const request = { questions, acceptedTypes: [], exposition, policy };
       const { bytes } = await reader.read(tenant, request, signal, stats);
       return { body: Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length), headers };
     },

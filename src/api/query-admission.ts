@@ -44,13 +44,13 @@ export class QueryAdmission {
   }
 
   async #checkCost(
-    { tenant, signal, stats }: Call,
+    { tenant, policy, signal, stats }: Call,
     request: QueryRequest,
     chunksMax: number,
   ): Promise<void> {
     const { querier, estimates } = this.#deps;
     const { plan, selectors } = querier.explain(tenant, request);
-    const reads = await estimates.of(tenant, selectors, signal);
+    const reads = await estimates.of(tenant, selectors, signal, policy);
     if (reads === undefined) return;
     const total = sumOf(reads);
     stats.estimatedSeries = total.series;

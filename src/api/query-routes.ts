@@ -44,25 +44,27 @@ export function queryRoutes(deps: ApiDependencies): readonly ApiRoute[] {
       methods: ["GET", "POST"],
       path: "query",
       op: "query",
+      policy: "filters",
       ownsResponse: true,
       handle: async (call) => {
         const { parameters } = call;
         const limit = limitOf(parameters);
         const timeMs = optionalTimeMs(parameters, "time", clock.nowMs());
         const window = { startMs: timeMs, endMs: timeMs, stepMs: 0 };
-        return evaluate(call, { ...window, limit, ...queryOptions(parameters) });
+        return evaluate(call, { ...window, limit, ...queryOptions(call) });
       },
     },
     {
       methods: ["GET", "POST"],
       path: "query_range",
       op: "query_range",
+      policy: "filters",
       ownsResponse: true,
       handle: async (call) => {
         const { parameters } = call;
         const limit = limitOf(parameters);
         const range = rangeOf(parameters);
-        return evaluate(call, { ...range, limit, ...queryOptions(parameters) });
+        return evaluate(call, { ...range, limit, ...queryOptions(call) });
       },
     },
   ];
@@ -73,15 +75,17 @@ export function explainRoute(deps: ApiDependencies): ApiRoute {
     methods: ["GET", "POST"],
     path: "explain",
     op: "explain",
-    handle: async (call) =>
-      explainQuery(deps, call, queryOptions(call.parameters), deps.clock.nowMs()),
+    policy: "filters",
+    handle: async (call) => explainQuery(deps, call, queryOptions(call), deps.clock.nowMs()),
   };
 }
 
-function queryOptions(
-  parameters: URLSearchParams,
-): Omit<QueryRequest, keyof QueryWindow | "limit"> {
+function queryOptions({
+  parameters,
+  policy,
+}: Call): Omit<QueryRequest, keyof QueryWindow | "limit"> {
   return {
+    policy,
     replicaLabels: replicaLabelsOf(parameters),
     partialResponse: optionalBoolean(parameters, "partial_response"),
     resolutionMaxMs: optionalResolutionMs(parameters),

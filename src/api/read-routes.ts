@@ -41,15 +41,16 @@ export function readRoutes({ reader, admission }: ReadRouteDependencies): readon
       methods: ["POST"],
       path: "read",
       op: "query_remote_read",
+      policy: "filters",
       ownsResponse: true,
       handle: async (call) => {
-        const { tenant, signal, stats } = call;
+        const { tenant, policy, signal, stats } = call;
         const request = await inTurn(call.budget, () => requestOf(call.body));
         for (const query of request.questions.map(asQuery)) {
           call.request ??= query;
           await inTurn(call.budget, () => admission.checkBlocked(tenant, query));
         }
-        const { format, bytes } = await reader.read(tenant, request, signal, stats);
+        const { format, bytes } = await reader.read(tenant, { ...request, policy }, signal, stats);
         const result = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
         assert(format !== "exposition", "a remote read request cannot ask for it");
         return { body: result, headers: HEADERS[format] };

@@ -81,7 +81,7 @@ export function registerApiRoutes(
       app.route({
         method: [...route.methods],
         url,
-        config: { access: "read" },
+        config: { access: "read", policy: route.policy },
         onRequest: [...dependencies.onRequest],
         handler: (request, reply) => server.serve(request, reply, route, url),
       });

@@ -20,6 +20,7 @@ export function seriesRoutes({ querier }: ApiDependencies): readonly ApiRoute[] 
       methods: ["GET", "POST"],
       path: "labels",
       op,
+      policy: "filters",
       handle: async (call) => {
         const { tenant, signal } = call;
         return await listed(
@@ -32,6 +33,7 @@ export function seriesRoutes({ querier }: ApiDependencies): readonly ApiRoute[] 
       methods: ["GET"],
       path: "label/:name/values",
       op,
+      policy: "filters",
       handle: async (call) => {
         const { tenant, signal, labelName } = call;
         const name = labelNameOfPath(labelName);
@@ -46,6 +48,7 @@ export function seriesRoutes({ querier }: ApiDependencies): readonly ApiRoute[] 
       methods: ["GET", "POST"],
       path: "series",
       op: "series",
+      policy: "filters",
       ownsResponse: true,
       handle: async (call) => {
         const { tenant, parameters, signal } = call;
@@ -62,7 +65,7 @@ export function seriesRoutes({ querier }: ApiDependencies): readonly ApiRoute[] 
 
 /** `start` and `end` default to all time. */
 async function labelsQuery(
-  { parameters, noStore, budget }: Call,
+  { parameters, policy, noStore, budget }: Call,
   refuseMatchers: (reason: string) => OpError = badData,
 ): Promise<LabelsQuery> {
   const limit = limitOf(parameters);
@@ -73,7 +76,7 @@ async function labelsQuery(
     budget,
   );
   const partialResponse = optionalBoolean(parameters, "partial_response");
-  return { limit, startMs, endMs, matcherSets, partialResponse, noStore };
+  return { limit, startMs, endMs, matcherSets, policy, partialResponse, noStore };
 }
 
 async function listed({ budget }: Call, found: ListResult<string>): Promise<JsonParts> {

@@ -30,13 +30,15 @@ export function statisticsRoutes({ statistics, limits }: ApiDependencies): reado
       methods: ["GET"],
       path: "status/tsdb",
       op: "tsdb_status",
+      policy: "filters",
       isForOneTenant: true,
-      handle: async ({ tenant, parameters, signal, budget }) => {
+      handle: async ({ tenant, policy, parameters, signal, budget }) => {
         const limit = optionalInteger(parameters, "limit") ?? LIMIT_DEFAULT;
         if (limit < 1) throw badData("limit must be a positive number");
         if (limit > LIMIT_MAX) throw badData(`limit must not exceed ${LIMIT_MAX}`);
         const found = await statistics.labelStatistics(tenant, {
           matchers: [],
+          policy,
           names: [],
           valuesMax: Math.max(limit, VALUES_MIN),
           sizeMaxBytes: limits.forTenant(tenant).labelNamesAndValuesResultsMaxSizeBytes,

@@ -94,6 +94,7 @@ export const exemplarMetadataReaderModule = module(
         sources: [ingesters, sidecars],
         deleted: new DeletedExemplars({ deletions: parts.deletions, bucket, clock }),
         deletedMetrics: { deletions: parts.deletions, stored, querier, clock },
+        querier,
         deletedTenants: parts.deletedTenants,
         deletions: parts.deletions,
         metadataRetentionMs: config.ingester.metadataRetainPeriodMs,

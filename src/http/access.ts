@@ -1,6 +1,7 @@
 /**
  * Who may use a route. Every route declares one kind of access, as in `config: { access: "read" }`.
  * A route that declares none is denied to every credential, and to every request that names a tenant.
+ * `config.policy` says how it treats a request that may see only some series (label-policy.ts).
  */
 import type { FastifyRequest } from "fastify";
 

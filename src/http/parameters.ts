@@ -11,12 +11,22 @@ export const PARAMETER_LENGTH_MAX = 2 ** 20;
  * The fields of a multipart form come last, also as there. Throws OpError "bad-data" beyond the limits.
  */
 export function requestParameters(request: FastifyRequest): URLSearchParams {
-  const fromUrl = parsed(queryOf(request.url));
+  const fromUrl = urlParameters(request);
   for (const [name, value] of request.multipart ?? []) fromUrl.append(name, value);
   if (!isForm(request)) return request.multipart === undefined ? fromUrl : withinLength(fromUrl);
-  const parameters = parsed((request.body as Buffer).toString("utf8"));
+  const parameters = bodyParameters(request);
   for (const [name, value] of fromUrl) parameters.append(name, value);
   return withinLength(parameters);
+}
+
+export function urlParameters(request: FastifyRequest): URLSearchParams {
+  return parsed(queryOf(request.url));
+}
+
+/** The fields of either kind of form. */
+export function bodyParameters(request: FastifyRequest): URLSearchParams {
+  if (isForm(request)) return parsed((request.body as Buffer).toString("utf8"));
+  return request.multipart ?? new URLSearchParams();
 }
 
 function parsed(text: string): URLSearchParams {

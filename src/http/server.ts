@@ -37,6 +37,7 @@ import { answerFor, type ErrorAnswer } from "./errors.ts";
 import { exposureWarning } from "./exposure.ts";
 import { FileWatcher } from "./file-watcher.ts";
 import { allowedHosts, foreignHostRefusal } from "./foreign-host.ts";
+import { enforceLabelPolicies } from "./label-policy.ts";
 import { listenError } from "./listen-error.ts";
 import { HttpMetrics, newAuthMetrics, type RouteMetrics } from "./metrics.ts";
 import { type BodyParser, withMultipartFields } from "./multipart.ts";
@@ -348,6 +349,7 @@ export class HttpServer {
           namedTenantRefusal(request, this.#options),
       );
     });
+    enforceLabelPolicies(app);
     app.setErrorHandler((error, request, reply) => this.#answerError(error, request, reply));
     app.setNotFoundHandler((request, reply) => this.#knownPaths.refuse(request, reply));
     void app.register(compress, {

@@ -4,6 +4,7 @@ import type { ProcessMemory } from "../base/process-memory.ts";
 import { TimeSlicer } from "../base/time-slicer.ts";
 import { ulidTimeMs } from "../base/ulid.ts";
 import { mapInSteps } from "../base/work.ts";
+import { permittedSelectors } from "../model/label-policy.ts";
 import type { PeerSamples } from "../replication/peer-samples.ts";
 import type { LocalData } from "../replication/repair/local-data.ts";
 import {
@@ -449,7 +450,7 @@ export class Ingester implements LocalIngester {
     // The caller's budget is for merging: it counts no memory and cannot be cancelled.
     const scan = { ...request, budget: undefined };
     return await this.#slicer.within<LabelStatisticsRequest, LabelStatistics>(tenant, scan, (own) =>
-      open.head.labelStatistics(own),
+      open.head.labelStatistics({ ...own, permitted: permittedSelectors(own.policy, tenant) }),
     );
   }
 

@@ -16,6 +16,7 @@ import { QueryThreads } from "./query-threads.ts";
 import { RemoteReader } from "./remote-read/remote-reader.ts";
 import { FederatedQueryable } from "./sources/federation.ts";
 import { mergedQueryable } from "./sources/merged-queryable.ts";
+import { permittedSeries } from "./sources/permitted-series.ts";
 
 export interface QuerierComponentOptions extends Partial<QuerierOptions> {
   /** Worker threads; the default depends on the number of cores. */
@@ -61,8 +62,9 @@ export class QuerierComponent {
     );
     const gate = this.#newGate();
     this.#metrics = querierMetrics(registry, { gate, threads: this.#threads });
+    const source = permittedSeries(mergedQueryable(sources));
     const parts = {
-      queryable: new FederatedQueryable({ source: mergedQueryable(sources), limits, clock }),
+      queryable: new FederatedQueryable({ source, limits, clock }),
       queue: new QueryQueue(this.#options, { gate, clock, metrics: this.#metrics }),
       threads: this.#threads,
       limits: federatedLimits(limits),

@@ -297,6 +297,7 @@ export class Querier implements QueryService, VectorService {
         signal,
         budget,
         nowMs,
+        policy: request.policy,
         shard: request.shard,
         partial,
         observe,
@@ -391,13 +392,13 @@ export class Querier implements QueryService, VectorService {
     const deadline = new QueryDeadline(this.#options.timeoutMs, signal, clock);
     deadline.stage = "query execution";
     try {
-      const { matcherSets } = query;
+      const { matcherSets, policy } = query;
       const { signal } = deadline;
       const warn = (text: string): void => void warnings.push(text);
       const partial = partialMode(query.partialResponse, limits);
       const views = new Set<string>();
       const reportDigest = (view: string): void => void views.add(view);
-      const request = { matcherSets, ...window, signal, partial, warn, reportDigest };
+      const request = { matcherSets, policy, ...window, signal, partial, warn, reportDigest };
       const result = await untilPlaced(() => {
         warnings.length = 0;
         return slicer.withBudget(tenant, deadline, (budget) =>

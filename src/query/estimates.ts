@@ -2,10 +2,12 @@
  * Estimates a query's series and chunks from the ingesters' index, without reading samples. Series
  * that ingesters no longer have are not counted.
  */
+
 import { minOf } from "../base/arrays.ts";
 import type { Clock } from "../base/clock.ts";
 import { OpError } from "../base/errors.ts";
 import type { BucketIndex } from "../blocks/bucket-index.ts";
+import type { LabelPolicy } from "../model/label-policy.ts";
 import type { SelectorPlan } from "../promql/plan/reads.ts";
 import type { LabelStatistics } from "../storage/label-statistics.ts";
 import { QueryDeadline } from "./deadline.ts";
@@ -41,13 +43,14 @@ export class QueryEstimates {
     tenant: string,
     selectors: readonly SelectorPlan[],
     signal: AbortSignal,
+    policy: LabelPolicy | undefined,
   ): Promise<readonly ReadEstimate[] | undefined> {
     if (isFederated(tenant)) return undefined;
     const deadline = new QueryDeadline(TIMEOUT_MS, signal, this.#deps.clock);
     try {
       const beginning = this.#deps.indexes.getSoon(tenant).then(beginningOf);
       const all = selectors.map(async (selector) => {
-        const statistics = await this.#statisticsOf(tenant, selector, deadline.signal);
+        const statistics = await this.#statisticsOf(tenant, selector, deadline.signal, policy);
         return estimateOf(selector, statistics, await beginning);
       });
       return await deadline.race(Promise.all(all));
@@ -63,10 +66,12 @@ export class QueryEstimates {
     tenant: string,
     { matchers }: SelectorPlan,
     signal: AbortSignal,
+    policy: LabelPolicy | undefined,
   ): Promise<LabelStatistics> {
     const names = ["__name__"];
     return this.#deps.statistics.labelStatistics(tenant, {
       matchers,
+      policy,
       names,
       valuesMax: 1,
       sizeMaxBytes: 0,

@@ -1,5 +1,7 @@
 /** The interface between the API and the readers of exemplars and metadata. `tenant` may be federated. */
+
 import type { Exemplar, MetricMetadata } from "../model/exemplars-metadata.ts";
+import type { LabelPolicy } from "../model/label-policy.ts";
 import type { Labels } from "../model/labels.ts";
 import type { Matcher } from "../model/matchers.ts";
 import type { QueryStats } from "./stats.ts";
@@ -12,6 +14,7 @@ export interface ExemplarMetadataService {
 }
 
 interface ExemplarMetadataQuery {
+  readonly policy?: LabelPolicy | undefined;
   readonly signal: AbortSignal;
   readonly stats: QueryStats;
 }

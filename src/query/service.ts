@@ -1,5 +1,6 @@
 /** The interface between the query API and a querier or query frontend. */
 
+import type { LabelPolicy } from "../model/label-policy.ts";
 import type { Matcher } from "../model/matchers.ts";
 import type { ExplainedPlan } from "../promql/plan/explain.ts";
 import type { SelectorPlan } from "../promql/plan/reads.ts";
@@ -31,6 +32,8 @@ export interface QueryService {
 
 export interface QueryRequest extends QueryWindow {
   readonly query: string;
+  /** Absent: all series of the tenant. */
+  readonly policy?: LabelPolicy | undefined;
   /** Overrides the configured lookback delta. */
   readonly lookbackMs: number | undefined;
   /** Can only shorten the configured timeout. */
@@ -82,6 +85,7 @@ export interface LabelsQuery {
   /** 0: unlimited. */
   readonly limit: number;
   /** See QueryRequest. */
+  readonly policy?: LabelPolicy | undefined;
   readonly partialResponse?: boolean | undefined;
   readonly noStore?: boolean;
 }

@@ -1,5 +1,5 @@
 /** What a member can do, as its ring entry lists it (docs/internals/rpc.md#versions). */
-import type { RingView } from "../ring/ring-view.ts";
+import type { Member, RingView } from "../ring/ring-view.ts";
 import { type Metadata, stateOf, withState } from "./state.ts";
 
 /** Release 0.4.0 has all of these, and uses a feature only with peers that list it. */
@@ -26,6 +26,8 @@ const CAPABILITIES = [
   "suspend",
   // Reads lossless copies.
   "lossless",
+  // Applies the label policy of a request.
+  "policy",
 ] as const;
 
 export type Capability = (typeof CAPABILITIES)[number];
@@ -35,6 +37,10 @@ export const OWN_CAPABILITIES: Metadata = withState(
   {},
   { capabilities: [...OF_PREVIOUS_RELEASE, ...CAPABILITIES] },
 );
+
+export function hasCapability({ instance }: Member, capability: Capability): boolean {
+  return stateOf(instance).capabilities?.includes(capability) === true;
+}
 
 /** A RingWatch. */
 export interface NamedRing {
@@ -49,7 +55,7 @@ export interface NamedRing {
 export function membersLacking(rings: readonly NamedRing[], capability: Capability): string[] {
   return rings.flatMap(({ name, view }) =>
     view.members
-      .filter(({ instance }) => stateOf(instance).capabilities?.includes(capability) !== true)
+      .filter((member) => !hasCapability(member, capability))
       .map(({ instance }) => `${name} ${instance.id}`),
   );
 }

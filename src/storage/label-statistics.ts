@@ -1,6 +1,8 @@
 /** How many series have which labels: what ingesters know of the series that they hold, and how several say it together. */
+
 import { maxOf, minOf } from "../base/arrays.ts";
 import { inSteps, type RequestBudget, type Work } from "../base/work.ts";
+import type { LabelPolicy } from "../model/label-policy.ts";
 import type { Matcher } from "../model/matchers.ts";
 
 /** A series without a sample for so long is not active any more. */
@@ -19,6 +21,8 @@ export interface DeletedSeries {
 export interface LabelStatisticsRequest {
   /** All must hold; empty: all series. */
   readonly matchers: readonly Matcher[];
+  /** Other series count nowhere, not even in the totals. */
+  readonly policy?: LabelPolicy | undefined;
   /** Labels that are asked for; empty: all. */
   readonly names: readonly string[];
   /** Only series with a sample since then. */

@@ -1,4 +1,5 @@
 import type { RequestBudget } from "../base/work.ts";
+import type { LabelPolicy } from "../model/label-policy.ts";
 import type { Matcher } from "../model/matchers.ts";
 import type { EncodedSeriesSet } from "./encoded-series.ts";
 import type { SeriesShard } from "./series-shard.ts";
@@ -18,6 +19,8 @@ export interface SelectRequest {
   readonly matchers: readonly Matcher[];
   readonly minTimeMs: number;
   readonly maxTimeMs: number;
+  /** Applied by the querier, above the sources. */
+  readonly policy?: LabelPolicy | undefined;
   /** From when the max_query_lookback of federated tenants counts, if not by this machine's clock. */
   readonly nowMs?: number | undefined;
   /**
@@ -111,6 +114,7 @@ export interface MatchRequest {
   readonly minTimeMs: number;
   readonly maxTimeMs: number;
   /** As in SelectRequest. */
+  readonly policy?: LabelPolicy | undefined;
   readonly signal?: AbortSignal | undefined;
   readonly budget?: RequestBudget | undefined;
   readonly partial?: PartialAnswers | undefined;

@@ -116,7 +116,8 @@ export function registerPages(
   }
   if (cardinality !== undefined) {
     const handler = onFirstUse((code) => code.cardinalityHandler(frame, cardinality));
-    app.get(CARDINALITY_PATH, { ...TEAM, onRequest: cardinality.gate }, handler);
+    const config = { ...TEAM.config, policy: "filters" } as const;
+    app.get(CARDINALITY_PATH, { config, onRequest: cardinality.gate }, handler);
   }
   if (sources.blocks !== undefined) registerBlocksPages(app, frame, sources.blocks);
 
@@ -185,7 +186,7 @@ function registerPrometheusStatus(
     app.get(`${prefix}/api/v1/status/flags`, OPERATOR, () => success(sources.flags()));
     app.get(
       `${prefix}/api/v1/user_limits`,
-      { config: { access: "read" }, onRequest: app.requireTenant },
+      { config: { access: "read", policy: "no-series" }, onRequest: app.requireTenant },
       (request) => sources.userLimits(request.tenant),
     );
   }

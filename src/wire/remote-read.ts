@@ -5,11 +5,13 @@
  *     STREAMED_XOR_CHUNKS    frames, each: uvarint length | CRC-32C, big-endian | ChunkedReadResponse
  *     SAMPLES                ReadResponse, as a snappy block
  */
+
 import protobuf from "protobufjs/light.js";
 import { OpError } from "../base/errors.ts";
 import { finish, type Work } from "../base/work.ts";
 import { crc32c } from "../kernel/host/crc32c.ts";
 import type { HistogramColumn } from "../model/histogram.ts";
+import type { LabelPolicy } from "../model/label-policy.ts";
 import type { Label } from "../model/labels.ts";
 import { checkMatcherCount } from "../model/matcher-limits.ts";
 import type { Matcher } from "../model/matchers.ts";
@@ -41,6 +43,8 @@ export interface ReadRequest {
   readonly acceptedTypes: readonly number[];
   /** Not of the protocol: asks for the newest sample of each series, as `/federate` serves it. */
   readonly exposition?: Exposition | undefined;
+  /** Not of the protocol either. */
+  readonly policy?: LabelPolicy | undefined;
 }
 
 export const READ_CONTENT_TYPE = "application/x-streamed-protobuf";

@@ -25,12 +25,13 @@ export interface MemberOptions {
   readonly memberlist?: Partial<Config["memberlist"]>;
   readonly ingesterClient?: Config["ingesterClient"];
   readonly disk?: FileSystem;
+  readonly credentialsFile?: string;
 }
 
 /** Ports of HTTP and RPC are real, and chosen by the system; gossip is simulated. */
 export function member(id: string, target: Config["target"], options: MemberOptions): AppFixture {
   const { clock, network, join = [], replicationFactor = 3, multitenancy = false } = options;
-  const { disk } = options;
+  const { disk, credentialsFile = "" } = options;
   const { server, memberlist, ring, auth, queryFrontend, storage } = defaultConfig();
   const config: Partial<Config> = {
     target,
@@ -48,7 +49,7 @@ export function member(id: string, target: Config["target"], options: MemberOpti
     memberlist: { ...memberlist, joinMembers: join, ...options.memberlist },
     queryFrontend: { ...queryFrontend, ...options.queryFrontend },
     ring: { ...ring, instanceId: id, replicationFactor },
-    auth: { ...auth, multitenancyEnabled: multitenancy },
+    auth: { ...auth, multitenancyEnabled: multitenancy, credentialsFile },
   };
   const bucket = BUCKETS.get(network) ?? new MemoryBucket(clock);
   BUCKETS.set(network, bucket);

@@ -135,6 +135,7 @@ export class ExemplarMetadataFixture {
       ],
       metadataRetentionMs: 10 * MINUTE,
       deleted: new DeletedExemplars({ deletions, bucket, clock }),
+      querier: { labelValues: () => Promise.reject(new Error("no request has a policy")) },
       deletions,
       deletedTenants,
       queue: { run: ({ signal }, work) => work(new QueryDeadline(MINUTE, signal, clock)) },

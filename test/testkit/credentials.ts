@@ -4,6 +4,7 @@ export interface TestCredential {
   readonly name: string;
   readonly tenants: readonly string[];
   readonly scopes: readonly string[];
+  readonly selectors?: readonly string[];
   /** Absent: the hash of `tokenOf(name)`. */
   readonly hash?: string;
 }

@@ -36,6 +36,7 @@ export function fakeQueries(): FakeQueries {
       const end = new AbortController();
       const call: Call = {
         tenant,
+        policy: undefined,
         parameters: new URLSearchParams(),
         body: Buffer.alloc(0),
         labelName: "",

@@ -1,7 +1,9 @@
 /** Reads the file of `-auth.credentials-file` (docs/operate/security.md). */
+
 import { isNode, LineCounter, parseDocument } from "yaml";
 import * as z from "zod";
 import { toDotPath } from "zod/v4/core";
+import { errorMessage } from "../../base/errors.ts";
 import {
   findIndentingTab,
   findOddSpace,
@@ -10,6 +12,8 @@ import {
 } from "../../base/file-text.ts";
 import { expandYaml } from "../../base/yaml-expand.ts";
 import { SETTINGS_FILE, settingsSizeProblem } from "../../base/yaml-tokens.ts";
+import { joinedSelectors, type Selectors } from "../../model/label-policy.ts";
+import { parseAnySelector } from "../../promql/syntax/series-selector.ts";
 import { SCOPES, type Scope } from "../access.ts";
 import { parseTenant } from "../tenancy.ts";
 import { digestOf, type SecretHash, tryParseHash } from "./secret-hash.ts";
@@ -21,6 +25,8 @@ export interface Caller {
   readonly scopes: ReadonlySet<Scope>;
   /** May hold ALL_TENANTS. */
   readonly tenants: ReadonlySet<string>;
+  /** Absent: it sees all series of its tenants. */
+  readonly selectors?: Selectors;
 }
 
 export interface Credential extends Caller {
@@ -53,6 +59,17 @@ const TENANT = z.string().superRefine((text, context) => {
   context.addIssue({ code: "custom", message });
 });
 
+const SELECTOR = z
+  .string({ error: `must be a selector in quotes, such as '{namespace="a"}'` })
+  .transform((text, context) => {
+    try {
+      return parseAnySelector(text, (reason) => new Error(reason));
+    } catch (error) {
+      context.addIssue({ code: "custom", message: errorMessage(error) });
+      return z.NEVER;
+    }
+  });
+
 const FILE = z.strictObject({
   credentials: z.array(
     z.strictObject({
@@ -60,6 +77,7 @@ const FILE = z.strictObject({
       hash: HASH,
       tenants: z.array(TENANT).min(1, `must name a tenant, or "${ALL_TENANTS}" for all`),
       scopes: z.array(z.enum(SCOPES)).min(1, `must name at least one of ${SCOPES.join(", ")}`),
+      selectors: z.array(SELECTOR).min(1, "must have a selector, or be left out").optional(),
     }),
   ),
 });
@@ -115,13 +133,19 @@ function parse(text: string): Credential[] {
     throw faultAt(issue?.path ?? [], issue?.message ?? "is invalid");
   }
   const digests = new Set<string>();
-  return parsed.data.credentials.map(({ name, hash, tenants, scopes }, index) => {
+  return parsed.data.credentials.map(({ name, hash, tenants, scopes, selectors }, index) => {
     if (hash.kind === "sha256") {
       if (digests.has(hash.digest)) {
         throw faultAt(["credentials", index, "hash"], "an earlier credential has the same token");
       }
       digests.add(hash.digest);
     }
-    return { name, hash, tenants: new Set(tenants), scopes: new Set(scopes) };
+    const credential = { name, hash, tenants: new Set(tenants), scopes: new Set(scopes) };
+    if (selectors === undefined) return credential;
+    if (scopes.some((scope) => scope !== "read")) {
+      const message = "selectors limit only reads, so other scopes need a credential of their own";
+      throw faultAt(["credentials", index, "scopes"], message);
+    }
+    return { ...credential, selectors: joinedSelectors(selectors) };
   });
 }

@@ -11,7 +11,7 @@ export const ACCESS_ERROR_RULES: Readonly<Record<string, ErrorRule>> = {
   forbidden: rule(
     403,
     "bad_data",
-    "The credential lacks the scope or the tenant that the message names, or a request with `X-Scope-OrgID` asked for an operator's path.",
+    "The credential lacks the scope or the tenant that the message names, a request with `X-Scope-OrgID` asked for an operator's path, or one with a label policy for a path that cannot apply it.",
   ),
   "host-not-allowed": rule(
     403,

@@ -4,6 +4,7 @@ import type { TimeRange } from "../../base/time-range.ts";
 import { finish, inSteps, type Work } from "../../base/work.ts";
 import * as Reads from "../layout/head-reads.ts";
 import { type CollectedPiece, type CollectedSeries, joinPieces } from "./collected-series.ts";
+import { type Census, type CensusExports, census, type Extent, extentOf } from "./head-census.ts";
 import type { WalIds } from "./head-exports.ts";
 import { asBytes, type HeadMemory, toInt64, toUint32 } from "./head-memory.ts";
 import { PairBatch } from "./pair-batch.ts";
@@ -20,14 +21,6 @@ export interface CollectRequest extends TimeRange {
   readonly seriesMax: number;
   readonly chunksMax: number;
   readonly chunkBytesMax: number;
-}
-
-export interface Census {
-  readonly activeSeries: number;
-  /** Active series whose last sample is a histogram, and the buckets of those samples. */
-  readonly activeHistograms: number;
-  readonly activeBuckets: number;
-  readonly chunks: number;
 }
 
 export type CollectFailure = "too-many-series" | "too-many-chunks" | "too-many-bytes";
@@ -47,10 +40,9 @@ const SLICE_IDS = 32_768;
 /** Offsets in a result are 32 bits wide. */
 const RESULT_BYTES_MAX = 2 ** 31;
 
-export interface ReaderExports {
+export interface ReaderExports extends CensusExports {
   nextSeriesWalId(): bigint;
   nextPairWalId(): bigint;
-  census(since: bigint, fromRef: number, toRef: number, out: number): void;
   listActive(since: bigint, fromRef: number, toRef: number, out: number): number;
   listTokens(name: number, nameLength: number, fromRef: number, toRef: number, out: number): number;
   listIds(fromRef: number, toRef: number, out: number): number;
@@ -60,7 +52,6 @@ export interface ReaderExports {
   findWriters(ids: number, silentSince: number, count: number): void;
   findTimesBefore(ids: number, times: number, count: number): void;
   seriesLive(): number;
-  seriesEnd(): number;
   nameCount(): number;
   nameRecord(nameId: number): number;
   findName(at: number, length: number): number;
@@ -115,18 +106,12 @@ export class HeadReader {
   }
 
   /** A series is active if its last sample is not before `sinceMs`. */
-  *census(sinceMs: number): Work<Census> {
-    const total = { activeSeries: 0, activeHistograms: 0, activeBuckets: 0, chunks: 0 };
-    yield* inSteps(this.refEnd, SLICE_IDS, (from, to) => {
-      const at = this.#memory.input(Reads.CENSUS_BYTES);
-      this.#kernel.census(toInt64(sinceMs), from, to, at);
-      const { view } = this.#memory;
-      total.activeSeries += view.getFloat64(at, true);
-      total.activeHistograms += view.getFloat64(at + Reads.CENSUS_HISTOGRAMS, true);
-      total.activeBuckets += view.getFloat64(at + Reads.CENSUS_BUCKETS, true);
-      total.chunks += view.getFloat64(at + Reads.CENSUS_CHUNKS, true);
-    });
-    return total;
+  census(sinceMs: number): Work<Census> {
+    return census(this.#kernel, this.#memory, sinceMs);
+  }
+
+  extentOf(refs: Uint32Array): Work<Extent> {
+    return extentOf(this.#kernel, this.#memory, refs);
   }
 
   /** Above every ref, and every name id. */

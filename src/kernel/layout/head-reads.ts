@@ -39,6 +39,11 @@ export const CENSUS_BUCKETS: usize = 16;
 export const CENSUS_CHUNKS: usize = 24;
 export const CENSUS_BYTES: usize = 32;
 
+/** The result of `extentOf`, after the f64 count of chunks. */
+export const EXTENT_MIN_TIME: usize = 8;
+export const EXTENT_MAX_TIME: usize = 16;
+export const EXTENT_BYTES: usize = 24;
+
 // An entry of `describePairs`: four u32, of which the first is the address of the value.
 export const DESCRIBED_VALUE_BYTES: usize = 4;
 export const DESCRIBED_REFS: usize = 8;

@@ -65,7 +65,7 @@ export class RemoteReader {
 
   async #fetch(
     tenant: string,
-    { questions, exposition }: ReadRequest,
+    { questions, exposition, policy }: ReadRequest,
     limits: Limits,
     { deadline, budget }: { readonly deadline: QueryDeadline; readonly budget: RequestBudget },
     stats: QueryStats,
@@ -82,6 +82,7 @@ export class RemoteReader {
       const set = await queryable.select(tenant, {
         ...range,
         matchers,
+        policy,
         ...(exposition !== undefined && { hints: NEWEST_ONLY }),
         limits: selectLimits(limits),
         // The protocol has no warnings.

@@ -5,6 +5,7 @@
 
 import { compareText } from "../../base/text-order.ts";
 import { inSteps, perform, type Work } from "../../base/work.ts";
+import { TENANT_LABEL } from "../../model/label-policy.ts";
 import { type Labels, withLabels } from "../../model/labels.ts";
 import type { Matcher } from "../../model/matchers.ts";
 import type { EncodedSeriesSet } from "../../storage/encoded-series.ts";
@@ -16,7 +17,6 @@ import {
 import type { MatchRequest } from "../../storage/queryable.ts";
 import { SymbolTexts } from "../../storage/symbol-texts.ts";
 
-const TENANT_LABEL = "__tenant_id__";
 const PREFIX = "original_";
 const RENAMED = /^(?:original_)*__tenant_id__$/;
 const STEP_SERIES = 1024;

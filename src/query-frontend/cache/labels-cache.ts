@@ -12,6 +12,7 @@ import { tryParseJson } from "../../base/parse-json.ts";
 import { SharedWork } from "../../base/shared-work.ts";
 import type { TimeRange } from "../../base/time-range.ts";
 import { TIME_MIN_MS } from "../../http/time-parameter.ts";
+import { policyKey } from "../../model/label-policy.ts";
 import type { Limits } from "../../model/limits.ts";
 import type { LabelsQuery, ListResult } from "../../query/service.ts";
 import { labelsWindow } from "../../query/window.ts";
@@ -177,10 +178,10 @@ async function joined(
 }
 
 function keyOf(
-  { tenant, about, query: { matcherSets, limit } }: ListRequest,
+  { tenant, about, query: { matcherSets, limit, policy } }: ListRequest,
   days: TimeRange,
 ): string {
-  const identity = JSON.stringify([about, matcherSets, limit, days]);
+  const identity = JSON.stringify([about, matcherSets, limit, days]) + policyKey(policy);
   return `lists:${tenant}:${createHash("sha256").update(identity).digest("base64url")}`;
 }
 

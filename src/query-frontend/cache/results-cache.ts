@@ -119,13 +119,14 @@ export class ResultsCache {
 /** One key per split. */
 export function entryKeys(
   tenant: string,
-  { plan, options, window }: PlannedQuery,
+  { request, plan, options, window }: PlannedQuery,
   splits: readonly Split[],
   intervalMs: number,
 ): string[] {
   const { stepMs, startMs, endMs } = window;
   const identity = {
     query: printLine(plan.expr),
+    policy: request.policy,
     // Whose results these are. Release 0.2.0 has no such field, and gives those of 3.5.
     promql: "3.14",
     // With leading spaces or comments, AnnotationPositions counts one more position.

@@ -36,7 +36,8 @@ export class SeriesCache {
     const lengthMs = query.endMs - query.startMs;
     const isCacheable = lengthMs >= CACHED_MIN_MS && limits.resultsCacheTtlForLabelsQueryMs > 0;
     if (!isCacheable || query.noStore === true) return await load(query, signal);
-    const key = JSON.stringify([tenant, query.matcherSets, Math.round(lengthMs / CACHED_MIN_MS)]);
+    const { matcherSets, policy } = query;
+    const key = JSON.stringify([tenant, matcherSets, policy, Math.round(lengthMs / CACHED_MIN_MS)]);
     const joined = this.#small.has(key) ? await this.#join(request, signal) : undefined;
     if (joined !== undefined) return joined;
     const result = await load(query, signal);

@@ -2,7 +2,9 @@
  * Runs a query over very many series in shards, or an instant query over a long range in time slices. A querier then evaluates the rest of
  * the query on their partial results. Other queries pass through.
  */
+
 import { SharedWork } from "../../base/shared-work.ts";
+import { policyKey } from "../../model/label-policy.ts";
 import type { QueryEstimates } from "../../query/estimates.ts";
 import type { QuerierOptions } from "../../query/options.ts";
 import { type PlannedQuery, planRequest } from "../../query/planned-query.ts";
@@ -125,9 +127,11 @@ class Sharder {
   async #estimate(query: FrontendQuery, planned: PlannedQuery): Promise<number> {
     const { tenant, request, signal } = query;
     if (this.#options.seriesPerShard === 0 || this.#estimates.count >= ESTIMATES_MAX) return 0;
-    const key = `${tenant}\n${request.query}`;
+    const key = `${tenant}\n${policyKey(request.policy)}\n${request.query}`;
     const series = await this.#estimates.get(key, signal, async (shared) => {
-      const reads = (await this.#deps.estimates.of(tenant, planned.plan.selectors, shared)) ?? [];
+      const { selectors } = planned.plan;
+      const reads =
+        (await this.#deps.estimates.of(tenant, selectors, shared, request.policy)) ?? [];
       return reads.reduce((sum, read) => sum + read.series, 0);
     });
     // Not estimated again: the next result replaces it.
@@ -155,7 +159,7 @@ class Sharder {
 
 /** Joined splits may have too many partial results for shards, while each split needs shards to pass its limits. */
 function textOf({ request, isJoined }: FrontendQuery): string {
-  return `${isJoined === true ? "joined" : "plain"} ${request.query}`;
+  return `${isJoined === true ? "joined" : "plain"} ${policyKey(request.policy)}\n${request.query}`;
 }
 
 function maySlice({ request, limits }: FrontendQuery): boolean {

@@ -1,9 +1,11 @@
 /** Runs windows of one range query as queries of their own, and merges their results. */
+
 import { minOf } from "../../base/arrays.ts";
 import type { Clock } from "../../base/clock.ts";
 import { OpError } from "../../base/errors.ts";
 import { mapConcurrently } from "../../base/map-concurrently.ts";
 import { perform, type Work } from "../../base/work.ts";
+import { policyKey } from "../../model/label-policy.ts";
 import { toldNotes } from "../../promql/engine/annotations.ts";
 import { tooMuchMemory } from "../../promql/engine/budget.ts";
 import { QueryDeadline } from "../../query/deadline.ts";
@@ -77,8 +79,8 @@ export class SplitRunner {
     const { tenant, nowMs, splits } = this.#parent;
     const runs = joinWindows(windows, Infinity, splits.intervalMs);
     if (runs.length === windows.length) return await this.#runAlone(windows);
-    const { query, stepMs, resolutionMaxMs } = splits.planned.request;
-    const key = `${tenant}\n${stepMs} ${resolutionMaxMs}\n${query}`;
+    const { query, stepMs, resolutionMaxMs, policy } = splits.planned.request;
+    const key = `${tenant}\n${stepMs} ${resolutionMaxMs} ${policyKey(policy)}\n${query}`;
     const knownMs = this.#deps.sizes.lengthMs(key, nowMs);
     const joined =
       knownMs === undefined

@@ -5,7 +5,7 @@ import type { LateSamples } from "../../storage/late-samples.ts";
 import { readPushFrameHeader } from "../../wire/push-frame.ts";
 import type { Calls } from "../http/call.ts";
 import { jsonResponse, NO_ARGUMENTS, TENANT_ONLY } from "../http/codecs.ts";
-import { count, malformed, matcher, parsed, texts } from "../http/messages.ts";
+import { count, labelPolicy, malformed, matcher, parsed, texts } from "../http/messages.ts";
 import { bodyOf } from "../http/responses.ts";
 import { ALL_STORED, type IngesterClient, type PushResponse } from "../ingester.ts";
 import { decodeLastSamples } from "../last-samples.ts";
@@ -14,6 +14,7 @@ import { decodeStatisticsInSteps, statisticsResponse } from "./statistics-respon
 
 const statisticsRequest = z.object({
   matchers: z.array(matcher),
+  policy: labelPolicy.optional(),
   names: texts,
   activeSinceMs: z.number().optional(),
   deleted: z
@@ -123,7 +124,14 @@ export const INGESTER_CALLS: Calls<IngesterClient> = {
           ...one,
           matchers: matchersOf(one.matchers),
         }));
-        const fields = { names, activeSinceMs, deleted, valuesMax, sizeMaxBytes };
+        const fields = {
+          policy: request.policy,
+          names,
+          activeSinceMs,
+          deleted,
+          valuesMax,
+          sizeMaxBytes,
+        };
         const body = JSON.stringify({ matchers: matchersOf(matchers), ...fields });
         return { tenant, body, signal, budget };
       },

@@ -23,7 +23,15 @@ import { ESCAPINGS } from "../../wire/exposition.ts";
 import type { ReadRequest } from "../../wire/remote-read.ts";
 import type { Calls, RequestCodec, ResponseCodec } from "../http/call.ts";
 import { listResponse, splitListResponse } from "../http/list-response.ts";
-import { count, matcher, parsed, queryShard, stringsOf, texts } from "../http/messages.ts";
+import {
+  count,
+  labelPolicy,
+  matcher,
+  parsed,
+  queryShard,
+  stringsOf,
+  texts,
+} from "../http/messages.ts";
 import { bodyOf, preambleOf } from "../http/responses.ts";
 
 export interface RemoteQuerier extends Omit<QueryService, "explain" | "query">, RemoteReadService {
@@ -49,6 +57,7 @@ const queryFields = z.object({
   endMs: z.number(),
   stepMs: z.number().nonnegative(),
   query: z.string(),
+  policy: labelPolicy.optional(),
   lookbackMs: z.number().optional(),
   timeoutMs: z.number().optional(),
   limit: count,
@@ -82,6 +91,7 @@ const queryRequest = z.compile(
 
 const labelsQuery = z.object({
   matcherSets: z.array(z.array(matcher)),
+  policy: labelPolicy.optional(),
   startMs: z.number(),
   endMs: z.number(),
   limit: count,
@@ -96,6 +106,7 @@ const readRequest = z.object({
     z.object({ minTimeMs: z.number(), maxTimeMs: z.number(), matchers: z.array(matcher) }),
   ),
   acceptedTypes: z.array(z.number()),
+  policy: labelPolicy.optional(),
   exposition: z
     .object({ format: z.enum(["text", "protobuf"]), escaping: z.enum(ESCAPINGS) })
     .optional(),

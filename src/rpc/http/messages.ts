@@ -80,3 +80,5 @@ export function malformed(side: Side, message: string): OpError {
       )
     : new OpError("rpc-malformed-answer", `the response is malformed: ${message}`);
 }
+
+export const labelPolicy = z.array(z.array(z.array(matcher)));

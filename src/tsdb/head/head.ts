@@ -1,7 +1,8 @@
 import { Buffer } from "node:buffer";
 import { OpError } from "../../base/errors.ts";
 import { type SpareMemory, UNLIMITED_MEMORY } from "../../base/spare-memory.ts";
-import { finish, perform, type Work } from "../../base/work.ts";
+import { finish, type Work } from "../../base/work.ts";
+import type { Census } from "../../kernel/host/head-census.ts";
 import type { HeadKernelOptions } from "../../kernel/host/head-exports.ts";
 import {
   type AppendOptions,
@@ -10,14 +11,14 @@ import {
   type HeadBatch,
   HeadKernel,
 } from "../../kernel/host/head-kernel.ts";
-import type { Census, HeadReader } from "../../kernel/host/head-reader.ts";
+import type { HeadReader } from "../../kernel/host/head-reader.ts";
 import {
   compileInSteps,
   compileSetsInSteps,
   type PatternCache,
 } from "../../model/compiled-matcher.ts";
 import type { EncodedSeriesSet } from "../../storage/encoded-series.ts";
-import type { LabelStatistics, LabelStatisticsRequest } from "../../storage/label-statistics.ts";
+import type { LabelStatistics } from "../../storage/label-statistics.ts";
 import type {
   LabelsRequest,
   MatchRequest,
@@ -36,7 +37,7 @@ import {
   type MatcherSets,
   seriesLabels,
 } from "./label-queries.ts";
-import { labelStatistics } from "./label-statistics.ts";
+import { type HeadStatisticsRequest, labelStatistics } from "./label-statistics.ts";
 import { OpenReads } from "./open-reads.ts";
 import { selectChunks } from "./select-chunks.ts";
 import * as SenderTime from "./sender-time.ts";
@@ -455,20 +456,10 @@ export class Head {
     return this.#read(request, (reader, sets) => seriesLabels(reader, sets, request));
   }
 
-  async labelStatistics(request: LabelStatisticsRequest): Promise<LabelStatistics> {
-    const [kernel, { budget, deleted = [] }] = [this.#kernel, request];
-    const census = await perform(this.census(request.activeSinceMs ?? -Infinity), budget);
-    const matcherSets = [request, ...deleted].map(({ matchers }) => matchers);
-    const { labels, deletedCount } = await this.#read({ matcherSets, budget }, (reader, sets) =>
-      labelStatistics(reader, sets, request),
-    );
-    return {
-      seriesCount: Math.max(0, census.activeSeries - deletedCount),
-      chunkCount: census.chunks,
-      minTimeMs: kernel.minTimeMs ?? null,
-      maxTimeMs: kernel.maxTimeMs ?? null,
-      labels,
-    };
+  labelStatistics(request: HeadStatisticsRequest): Promise<LabelStatistics> {
+    const [kernel, { matchers, budget, deleted = [], permitted = [] }] = [this.#kernel, request];
+    const matcherSets = [matchers, ...deleted.map((one) => one.matchers), ...permitted];
+    return this.#read({ matcherSets, budget }, (_, sets) => labelStatistics(kernel, sets, request));
   }
 
   /** See IngesterClient. */

@@ -2,9 +2,15 @@ import { OpError } from "../../base/errors.ts";
 import { firstOf } from "../../base/first-of.ts";
 import { stringsOf } from "../../base/text-column.ts";
 import { inSteps, type Work } from "../../base/work.ts";
+import type { HeadKernel } from "../../kernel/host/head-kernel.ts";
 import type { HeadReader } from "../../kernel/host/head-reader.ts";
 import type { CompiledMatcher } from "../../model/compiled-matcher.ts";
-import type { LabelStatistic, LabelStatisticsRequest } from "../../storage/label-statistics.ts";
+import type { Selectors } from "../../model/label-policy.ts";
+import type {
+  LabelStatistic,
+  LabelStatistics,
+  LabelStatisticsRequest,
+} from "../../storage/label-statistics.ts";
 import { deletedRefs } from "./deleted-refs.ts";
 import { RefSet } from "./ref-set.ts";
 import { selectRefs } from "./select-refs.ts";
@@ -14,27 +20,70 @@ const STEP_PAIRS = 2048;
 const VALUE_BYTES = 160;
 const STEP_REFS = 65_536;
 
+export interface HeadStatisticsRequest extends Omit<LabelStatisticsRequest, "policy"> {
+  /** What the policy means for this tenant. Absent: all series. */
+  readonly permitted?: Selectors | undefined;
+}
+
+type CompiledSets = readonly (readonly CompiledMatcher[])[];
+
 /**
  * How many series have which label, from the index alone; what changes between steps is counted as it is then.
- * `sets`: the matchers of the request, and then those of each deletion.
+ * `sets`: the matchers of the request, those of each deletion, and then the permitted selectors.
  * Throws OpError "execution" when the texts of the answer are larger than the request allows.
  */
 export function* labelStatistics(
-  reader: HeadReader,
-  [matchers = [], ...ofDeletions]: readonly (readonly CompiledMatcher[])[],
-  request: Omit<LabelStatisticsRequest, "matchers">,
-): Work<{ labels: LabelStatistic[]; deletedCount: number }> {
+  kernel: Pick<HeadKernel, "reader" | "minTimeMs" | "maxTimeMs">,
+  [matchers = [], ...sets]: CompiledSets,
+  request: Omit<HeadStatisticsRequest, "matchers">,
+): Work<LabelStatistics> {
+  const { reader } = kernel;
   const { activeSinceMs, deleted = [] } = request;
-  let selected = yield* selectedSeries(reader, matchers, activeSinceMs);
-  let deletedCount = 0;
-  if (deleted.length > 0) {
-    const deletions = deleted.map((one, at) => ({ ...one, matchers: ofDeletions[at] ?? [] }));
-    const gone = yield* RefSet.of(yield* deletedRefs(reader, deletions, activeSinceMs));
-    const counted = yield* reader.liveRefs(reader.refEnd, activeSinceMs ?? -Infinity);
-    deletedCount = (yield* gone.filter(counted, true)).length;
-    const refs = selected === undefined ? counted : yield* selected.toRefs();
-    selected = yield* RefSet.of(yield* gone.filter(refs, false));
+  const selected = yield* selectedSeries(reader, matchers, activeSinceMs);
+  const permitted = request.permitted && (yield* anyOf(reader, sets.slice(deleted.length)));
+  if (permitted === undefined && deleted.length === 0) {
+    const totals = yield* totalsOf(kernel, activeSinceMs);
+    return { ...totals, labels: yield* countLabels(reader, matchers, selected, request) };
   }
+  const totals = permitted
+    ? yield* reader.extentOf(yield* permitted.toRefs())
+    : yield* totalsOf(kernel);
+  let counted = yield* reader.liveRefs(reader.refEnd, activeSinceMs ?? -Infinity);
+  if (permitted) counted = yield* permitted.filter(counted, true);
+  if (deleted.length > 0) {
+    const deletions = deleted.map((one, at) => ({ ...one, matchers: sets[at] ?? [] }));
+    const gone = yield* RefSet.of(yield* deletedRefs(reader, deletions, activeSinceMs));
+    counted = yield* gone.filter(counted, false);
+  }
+  const left = yield* RefSet.of(selected ? yield* selected.filter(counted, true) : counted);
+  const labels = yield* countLabels(reader, matchers, left, request);
+  return { ...totals, seriesCount: counted.length, labels };
+}
+
+function* totalsOf(
+  { reader, minTimeMs, maxTimeMs }: Pick<HeadKernel, "reader" | "minTimeMs" | "maxTimeMs">,
+  activeSinceMs = -Infinity,
+): Work<Omit<LabelStatistics, "labels">> {
+  const { activeSeries: seriesCount, chunks: chunkCount } = yield* reader.census(activeSinceMs);
+  return { seriesCount, chunkCount, minTimeMs: minTimeMs ?? null, maxTimeMs: maxTimeMs ?? null };
+}
+
+function* anyOf(reader: HeadReader, selectors: CompiledSets): Work<RefSet> {
+  const union = new RefSet(reader.refEnd);
+  for (const matchers of selectors) {
+    const refs = yield* selectRefs(reader, matchers);
+    yield* inSteps(refs.length, STEP_REFS, (from, to) => union.add(refs, from, to));
+  }
+  return union;
+}
+
+/** `selected` undefined: all series. */
+function* countLabels(
+  reader: HeadReader,
+  matchers: readonly CompiledMatcher[],
+  selected: RefSet | undefined,
+  request: Omit<HeadStatisticsRequest, "matchers">,
+): Work<LabelStatistic[]> {
   const names = new Set(request.names);
   const all: LabelStatistic[] = [];
   let sizeLeftBytes = request.sizeMaxBytes > 0 ? request.sizeMaxBytes : Infinity;
@@ -52,7 +101,7 @@ export function* labelStatistics(
     yield 2 * textBytes;
     all.push({ name, ...counts, ...(yield* textsOf(reader, told)) });
   }
-  return { labels: all, deletedCount };
+  return all;
 }
 
 /** Of a label; where a matcher names its values, of no others. */

@@ -66,7 +66,11 @@ export function cardinalityHandler(frame: PageFrame, source: CardinalitySource):
       if (tenant === undefined) content = await tenantChoice(request, source);
       else {
         const budget = source.slicer?.budgetFor(tenant, gone.signal);
-        content = await view({ tenant, parameters, signal: gone.signal, budget }, frame, source);
+        content = await view(
+          { tenant, policy: request.policy, parameters, signal: gone.signal, budget },
+          frame,
+          source,
+        );
       }
     } catch (error) {
       if (!(error instanceof OpError)) throw error;

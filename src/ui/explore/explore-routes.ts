@@ -7,7 +7,7 @@ import { type PageFrame, sendPage } from "../layout.ts";
 import type { Bundle } from "./bundle.ts";
 import { type ExplorePageData, explorePage } from "./explore-page.ts";
 
-const PAGE = { config: { access: "page" } } as const;
+const PAGE = { config: { access: "page", policy: "no-series" } } as const;
 
 /** `bundle`: undefined if it was not built, which the page then says. */
 export function registerExplore(

@@ -79,11 +79,7 @@ describe("statistics of labels", () => {
     await fc.assert(
       fc.property(seriesLists, matcherLists, since, names, async (list, all, from, asked) => {
         const request = { ...ALL, names: asked, activeSinceMs: from };
-        const { labels: answer } = await statistics(
-          headOf(list).reader,
-          [compileAll(all)],
-          request,
-        );
+        const { labels: answer } = await statistics(headOf(list), [compileAll(all)], request);
         const expected = matchingSeries(list, all)
           .map((ref) => list[ref] as PlainSeries)
           .filter(({ timeMs }) => timeMs >= (from ?? 0));
@@ -105,7 +101,7 @@ describe("statistics of labels", () => {
     await fc.assert(
       fc.property(seriesLists, deletions, since, async (list, deleted, activeSinceMs) => {
         const sets = [[], ...deleted.map(({ matchers }) => compileAll(matchers))];
-        const answer = await statistics(headOf(list).reader, sets, {
+        const answer = await statistics(headOf(list), sets, {
           ...ALL,
           deleted,
           activeSinceMs,
@@ -120,15 +116,41 @@ describe("statistics of labels", () => {
           );
         const left = list.filter(isLeft).filter(isActive);
         assert.deepEqual(sorted(answer.labels.map(paired)), sorted(counted(left)));
-        assert.equal(answer.deletedCount, list.filter(isActive).length - left.length);
+        assert.equal(answer.seriesCount, left.length);
       }),
+      { numRuns: 200 },
+    );
+  });
+
+  it("equal those of a head that has only the permitted series", async () => {
+    const selectors = fc.array(matcherLists, { maxLength: 3 });
+    const since = fc.option(fc.integer({ min: 995, max: 1025 }), { nil: undefined });
+    await fc.assert(
+      fc.property(
+        seriesLists,
+        matcherLists,
+        selectors,
+        since,
+        async (list, all, permitted, activeSinceMs) => {
+          const refs = permitted.flatMap((matchers) => matchingSeries(list, matchers));
+          const own = list.filter((_, ref) => refs.includes(ref));
+          const request = { ...ALL, activeSinceMs };
+          const sets = [all, ...permitted].map(compileAll);
+          const found = await statistics(headOf(list), sets, { ...request, permitted });
+          const expected = await statistics(headOf(own), [compileAll(all)], request);
+          assert.deepEqual(
+            { ...found, labels: sorted(found.labels.map(paired)) },
+            { ...expected, labels: sorted(expected.labels.map(paired)) },
+          );
+        },
+      ),
       { numRuns: 200 },
     );
   });
 
   it("tell the most frequent values where not all are wanted", async () => {
     const request = { ...ALL, valuesMax: 1 };
-    const [job, pod] = (await statistics(headWithPods(5).reader, [], request)).labels;
+    const [job, pod] = (await statistics(headWithPods(5), [], request)).labels;
     assert.deepEqual(job, {
       name: "job",
       seriesCount: 5,
@@ -143,19 +165,19 @@ describe("statistics of labels", () => {
 
   it("refuse an answer that is too large, and say what to do", async () => {
     const request = { ...ALL, sizeMaxBytes: 30 };
-    await assert.rejects(statistics(headWithPods(5).reader, [], request), {
+    await assert.rejects(statistics(headWithPods(5), [], request), {
       code: "execution",
       message: /more than 30 bytes: narrow it with a selector, or raise -querier\.label-names-/,
     });
-    assert.equal((await statistics(headWithPods(4).reader, [], request)).labels.length, 2);
+    assert.equal((await statistics(headWithPods(4), [], request)).labels.length, 2);
   });
 
   it("let other work in between, also within a label; what goes meanwhile is left out [slow]", () => {
     const kernel = headWithPods(25_000);
-    const steps = [...labelStatistics(kernel.reader, [], ALL)].length;
+    const steps = [...labelStatistics(kernel, [], ALL)].length;
     assert.ok(steps > 30);
     // All are counted, and the texts of some have been read.
-    const work = labelStatistics(kernel.reader, [], ALL);
+    const work = labelStatistics(kernel, [], ALL);
     for (let step = 0; step < steps - 10; step++) work.next();
     truncate(kernel, 2000, true);
     const [, pod] = finish(work).labels;

@@ -10,9 +10,8 @@ import { selectRefs } from "../../../src/tsdb/head/select-refs.ts";
 import { compileAll, headOf } from "./head-index-fixture.ts";
 
 const VALUES = Array.from({ length: 2000 }, (_, i) => `${i}-`.padEnd(125, "x"));
-const { reader } = headOf(
-  VALUES.map((value) => ({ labels: [{ name: "text", value }], timeMs: 1000 })),
-);
+const kernel = headOf(VALUES.map((value) => ({ labels: [{ name: "text", value }], timeMs: 1000 })));
+const { reader } = kernel;
 
 function announcedBytes(work: Work<unknown>): number {
   return [...work].reduce<number>((sum, bytes) => sum + (bytes ?? 0), 0);
@@ -30,7 +29,7 @@ test("a pattern and a list of values copy about 64 KiB at a time", (t) => {
 
 test("statistics announce the texts that they return", () => {
   const request = { names: [], valuesMax: 1000, sizeMaxBytes: 0 };
-  assert.ok(announcedBytes(labelStatistics(reader, [[]], request)) >= 1000 * 125);
+  assert.ok(announcedBytes(labelStatistics(kernel, [[]], request)) >= 1000 * 125);
 });
 
 test("the first of many long texts take little memory", () => {

@@ -43,7 +43,7 @@ export {
   symbolTableBytes,
 } from "./label-index";
 export { limitSeriesPerMetric } from "./metric-limit";
-export { census } from "./census";
+export { census, extentOf } from "./census";
 export { appendFrame, appendFrameGuardsIntact, mayFrameGetZero } from "./push-frame-decode";
 export { setFailover, uncheckedAddress, uncheckedLength } from "./failover";
 export { refusalListAddress, refusalListLength } from "./refusal-list";

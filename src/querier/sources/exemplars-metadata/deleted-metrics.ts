@@ -1,25 +1,13 @@
-/** Metadata has no series and no time, so it goes when a pending deletion has taken every series of its metric. */
+/** Metadata goes when a pending deletion has taken every series of its metric. */
+
 import type { Clock } from "../../../base/clock.ts";
 import type { KnownDeletions } from "../../../blocks/deletions/known-deletions.ts";
 import { TIME_MAX_MS, TIME_MIN_MS } from "../../../http/time-parameter.ts";
+import type { MetricMetadata } from "../../../model/exemplars-metadata.ts";
 import { METRIC_NAME } from "../../../model/labels.ts";
 import type { QueryService } from "../../../query/service.ts";
 import type { MatchRequest, Queryable } from "../../../storage/queryable.ts";
-
-/** What the names of a family's series add to its own. */
-const SUFFIXES = [
-  "",
-  "_total",
-  "_bucket",
-  "_sum",
-  "_count",
-  "_created",
-  "_info",
-  "_gsum",
-  "_gcount",
-];
-/** Metadata comes with samples, and is kept for far less than this. */
-const RECENT_MS = 86_400_000;
+import { hasSeries, RECENT_MS } from "./metric-families.ts";
 
 export interface DeletedMetricsDependencies {
   readonly deletions: Pick<KnownDeletions, "of">;
@@ -29,12 +17,12 @@ export interface DeletedMetricsDependencies {
   readonly clock: Clock;
 }
 
-/** Returns a test for the names of families. */
+/** Returns a test for entries. */
 export async function deletedMetrics(
   { deletions, stored, querier, clock }: DeletedMetricsDependencies,
   tenant: string,
   { signal, warn }: Pick<MatchRequest, "warn"> & { readonly signal: AbortSignal },
-): Promise<(family: string) => boolean> {
+): Promise<(entry: MetricMetadata) => boolean> {
   const { cuts } = await deletions.of(tenant);
   if (cuts.areNone) return () => false;
   const selected = await stored.labelValues(tenant, METRIC_NAME, {
@@ -56,7 +44,5 @@ export async function deletedMetrics(
   );
   for (const warning of left.warnings) warn?.(warning);
   const [reached, listed] = [new Set(selected), new Set(left.items)];
-  const hasSeries = (family: string, names: ReadonlySet<string>): boolean =>
-    SUFFIXES.some((suffix) => names.has(family + suffix));
-  return (family) => hasSeries(family, reached) && !hasSeries(family, listed);
+  return (entry) => hasSeries(entry, reached) && !hasSeries(entry, listed);
 }

@@ -84,12 +84,12 @@ export class ExemplarMerge {
 export class MetadataMerge {
   readonly #metrics = new Map<string, Map<string, MetricMetadata>>();
 
-  *add(batches: readonly Uint8Array[], isDeleted?: (family: string) => boolean): Work<void> {
+  *add(batches: readonly Uint8Array[], isHidden?: (entry: MetricMetadata) => boolean): Work<void> {
     for (const batch of distinct(batches)) {
       for (const entry of new BatchReader(batch).metadata()) {
         yield;
         const { metricFamily, type, unit, help } = entry;
-        if (isDeleted?.(metricFamily)) continue;
+        if (isHidden?.(entry)) continue;
         const entries = this.#metrics.get(metricFamily) ?? new Map<string, MetricMetadata>();
         entries.set(`${type.length} ${unit.length} ${type}${unit}${help}`, entry);
         this.#metrics.set(metricFamily, entries);

@@ -19,12 +19,15 @@ import type {
   SeriesExemplars,
 } from "../../../query/exemplar-metadata-service.ts";
 import type { QueryQueue } from "../../../query/queue.ts";
+import type { QueryService } from "../../../query/service.ts";
 import { federatedLimits, isFederated, tenantsOf } from "../../../query/tenants.ts";
 import { earliestMs } from "../../../query/window.ts";
 import { AHEAD_MS, extraAheadMs } from "../../../replication/write-quorums.ts";
+import { permittedRequest } from "../permitted-series.ts";
 import { labelsOfTenant, requestOfTenant } from "../tenant-label.ts";
 import type { DeletedExemplars } from "./deleted-exemplars.ts";
 import { type DeletedMetricsDependencies, deletedMetrics } from "./deleted-metrics.ts";
+import { hiddenMetrics } from "./hidden-metrics.ts";
 import { ExemplarMerge, MetadataMerge } from "./merge.ts";
 import type { ExemplarMetadataRequest, ExemplarMetadataSource } from "./source.ts";
 
@@ -38,6 +41,7 @@ export interface ExemplarMetadataReaderDependencies {
   readonly sources: readonly ExemplarMetadataSource[];
   readonly deleted: Pick<DeletedExemplars, "of">;
   readonly deletedMetrics?: DeletedMetricsDependencies;
+  readonly querier: Pick<QueryService, "labelValues">;
   readonly deletedTenants: Pick<DeletedTenants, "isDeleting">;
   readonly deletions: Pick<KnownDeletions, "tenantWarnings">;
   readonly queue: Pick<QueryQueue, "run">;
@@ -71,8 +75,10 @@ export class ExemplarMetadataReader implements ExemplarMetadataService {
           query.startMs,
           earliestMs(limits.forTenant(tenant), clock.nowMs()),
         );
-        const all = { matcherSets: query.matcherSets, minTimeMs, maxTimeMs: query.endMs };
-        const own = isFederated(name) ? requestOfTenant(all, tenant) : all;
+        const { matcherSets, policy } = query;
+        const all = { matcherSets, policy, minTimeMs, maxTimeMs: query.endMs };
+        const asked = isFederated(name) ? requestOfTenant(all, tenant) : all;
+        const own = asked && permittedRequest(asked, tenant);
         if (own === undefined || minTimeMs > query.endMs) return;
         const pushedSinceMs = minTimeMs - AHEAD_MS - extraAheadMs(limits.forTenant(tenant));
         const batches = await this.#read(
@@ -110,7 +116,11 @@ export class ExemplarMetadataReader implements ExemplarMetadataService {
           (member, ending) => member.metadata(tenant, { metric: query.metric, signal: ending }),
         );
         const isDeleted = names && (await deletedMetrics(names, tenant, request));
-        await budget.run(merge.add(batches, isDeleted));
+        const { policy } = query;
+        const isHidden = await hiddenMetrics(this.#deps, tenant, { policy, signal, warn });
+        await budget.run(
+          merge.add(batches, (entry) => isHidden(entry) || isDeleted?.(entry) === true),
+        );
       });
       return await budget.run(merge.finish());
     });

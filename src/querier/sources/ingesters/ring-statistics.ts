@@ -1,6 +1,8 @@
+import { OpError } from "../../../base/errors.ts";
 import { perform } from "../../../base/work.ts";
 import type { KnownDeletions } from "../../../blocks/deletions/known-deletions.ts";
 import type { TenantStatistics, WithWarnings } from "../../../query/tenant-statistics.ts";
+import { hasCapability } from "../../../replication/capabilities.ts";
 import type { Member } from "../../../ring/ring-view.ts";
 import type { IngesterClient } from "../../../rpc/ingester.ts";
 import {
@@ -55,8 +57,14 @@ export class RingStatistics implements TenantStatistics {
     const deleted = cuts?.areNone === false ? cuts.selections : undefined;
     const { results, copies, warnings } = await queryAllIngesters(
       this.#ring,
-      (member, signal) =>
-        this.#clientFor(member).labelStatistics(tenant, { ...request, deleted, signal }),
+      async (member, signal) => {
+        if (request.policy !== undefined && !hasCapability(member, "policy")) {
+          const message = `ingester ${member.instance.id} cannot apply a label policy until it is upgraded`;
+          throw new OpError("unavailable", message);
+        }
+        const own = { ...request, deleted, signal };
+        return await this.#clientFor(member).labelStatistics(tenant, own);
+      },
       request.signal,
     );
     const merged = await perform(mergeLabelStatistics(results, copies(tenant)), request.budget);

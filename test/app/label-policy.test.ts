@@ -1,0 +1,167 @@
+/** Where a label policy comes from, and which routes take one. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { InjectOptions } from "fastify";
+import { defaultConfig } from "../../src/config/defaults.ts";
+import { parseCredentials } from "../../src/http/auth/credentials-file.ts";
+import { joinedSelectors, permittedSelectors } from "../../src/model/label-policy.ts";
+import { bearer, credentialsFile } from "../testkit/credentials.ts";
+import { MemoryFileSystem } from "../testkit/memory-file-system.ts";
+import { namedSeries, writeBody } from "../testkit/remote-write.ts";
+import { during, newApp } from "./app-fixture.ts";
+
+const API = "/prometheus/api/v1";
+const POLICY = "x-prom-label-policy";
+const TEAM = { name: "team", tenants: ["t"], scopes: ["read"], selectors: ['{ns=~"a|b"}'] };
+const OWNER = { name: "owner", tenants: ["*"], scopes: ["read", "write", "rules", "admin"] };
+
+async function startApp() {
+  const disk = new MemoryFileSystem();
+  await disk.writeFileAtomic("/credentials.yaml", credentialsFile([TEAM, OWNER]));
+  const auth = { ...defaultConfig().auth, credentialsFile: "/credentials.yaml" };
+  const { app, server, clock } = newApp({ disk, config: { auth } });
+  const routes: { method: string; url: string }[] = [];
+  server.app.addHook("onRoute", ({ method, url }) => {
+    for (const one of [method].flat()) routes.push({ method: one, url });
+  });
+  server.routes((scope) => void scope.get("/new", { config: { access: "read" } }, () => "private"));
+  await during(clock, app.start());
+  const ask = ({ headers, ...request }: InjectOptions) => {
+    const all = { ...bearer("owner"), "x-scope-orgid": "t", ...headers };
+    return during(clock, server.app.inject({ ...request, headers: all }));
+  };
+  const push = (names: readonly string[], headers = {}) =>
+    ask({
+      method: "POST",
+      url: "/api/v1/push",
+      headers: {
+        "content-type": "application/x-protobuf",
+        "content-encoding": "snappy",
+        ...headers,
+      },
+      body: writeBody(...names.map((ns) => namedSeries(`of_${ns}`, { ns }, [[clock.nowMs(), 1]]))),
+    });
+  assert.equal((await push(["a", "b", "private"])).statusCode, 200);
+  /** The namespaces that a request sees, or its error. */
+  const seen = async (query: string, more: InjectOptions = {}): Promise<string> => {
+    const answer = await ask({ url: `${API}/series?match[]={ns!=""}&${query}`, ...more });
+    const { data, error } = answer.json<{ data?: { ns: string }[]; error?: string }>();
+    return data?.map(({ ns }) => ns).join(" ") ?? `${answer.statusCode} ${error}`;
+  };
+  return { clock, routes, ask, push, seen, stop: () => during(clock, app.stop()) };
+}
+
+test("a header, the URL and a form can each only narrow what a credential sees", async () => {
+  const { seen, push, stop } = await startApp();
+  const headers = bearer("team");
+  const form = {
+    method: "POST",
+    headers: { "content-type": "application/x-www-form-urlencoded" },
+  } as const;
+  assert.equal(await seen(""), "a b private");
+  assert.equal(await seen("", { headers }), "a b");
+  assert.equal(
+    await seen('extra_filters[]={ns="private"}&extra_filters={ns="a"}', { headers }),
+    "a",
+  );
+  assert.equal(await seen("", { headers: { ...headers, [POLICY]: "t:{}" } }), "a b");
+  assert.equal(
+    await seen("", { headers: { [POLICY]: 't:{ns="a"}, t:%7Bns%3D%22b%22%2Cx%3D%22%22%7D,u:{}' } }),
+    "a b",
+  );
+  assert.equal(await seen("extra_filters[]=&extra_filters=&extra_label=ns=b"), "b");
+  assert.equal(await seen("extra_label=ns=a&extra_label=ns=b"), "");
+  assert.equal(
+    await seen('extra_filters[]={ns="a"}', { ...form, body: 'extra_filters[]={ns!=""}' }),
+    "a",
+  );
+  assert.equal(await seen("", { ...form, body: "extra_label=ns=b" }), "b");
+  assert.equal((await push(["b2"], { [POLICY]: 't:{ns="a"}' })).statusCode, 200);
+  await stop();
+});
+
+test("a policy that cannot be read, or is for other tenants, refuses the request", async () => {
+  const { seen, stop } = await startApp();
+  for (const value of [
+    "",
+    '{ns="a"}',
+    "t:",
+    "t:%zz",
+    't:{ns="a",x="b"}',
+    't:{ns=~"("}',
+    't:{ns="a"},',
+  ]) {
+    assert.match(
+      await seen("", { headers: { [POLICY]: value } }),
+      /^400 invalid X-Prom-Label-Policy/,
+      value,
+    );
+  }
+  assert.match(
+    await seen("", { headers: { [POLICY]: 'T:{ns="a"}' } }),
+    /^403 .* no selector for the tenant "t"/,
+  );
+  assert.match(await seen("extra_label=ns"), /^400 invalid extra_label: "ns": expected NAME=VALUE/);
+  assert.match(await seen("extra_filters[]=sum(up)"), /^400 invalid extra_filters\[\]/);
+  const many = Array.from({ length: 101 }, (_, at) => `extra_filters[]={ns!="${at}"}`).join("&");
+  assert.match(await seen(many), /^400 the label policy has more than 100 selectors/);
+  assert.equal(await seen(`${many.replaceAll("!=", "=")}&extra_filters[]={ns="a"}`), "a");
+  await stop();
+});
+
+test("no route shows a restricted request another series, and a new route refuses it [slow]", async () => {
+  const { clock, routes, ask, stop } = await startApp();
+  const body = "{name: g, interval: 10s, rules: [{alert: A, expr: of_private}]}";
+  await ask({ method: "POST", url: "/prometheus/config/v1/rules/ns", body });
+  await ask({ url: `${API}/query?query=of_private` });
+  while (!(await ask({ url: `${API}/alerts` })).body.includes("private")) {
+    assert.ok(clock.monotonicMs() < 240_000, "the alert has not fired");
+    await clock.advance(5000);
+  }
+  for (const url of ["/queries/statistics", "/new"]) {
+    assert.match((await ask({ url })).body, /private/, url);
+  }
+  const all = encodeURIComponent('{ns!=""}');
+  const question = `query=${all}&match[]=${all}&selector=${all}&label_names[]=ns`;
+  for (const { method, url: pattern } of routes) {
+    if (pattern.startsWith("/ui/") || method === "HEAD") continue;
+    const path = pattern.replace(":tenant", "t").replace(/:\w+/g, "ns");
+    for (const [headers, more] of [
+      [bearer("team"), ""],
+      [{ ...bearer("team"), accept: "text/html" }, "&view=usage"],
+      [{ [POLICY]: 't:{ns="a"}', accept: "application/json" }, ""],
+      [{ accept: "text/html" }, "&extra_label=ns=a"],
+    ] as const) {
+      const url = `${path}?${question}${more}`;
+      const answer = await ask({ method: method as "GET", url, headers });
+      assert.doesNotMatch(answer.body, /private/, `${method} ${url}`);
+    }
+  }
+  const refused = await ask({ url: "/new", headers: bearer("team") });
+  assert.equal(refused.statusCode, 403);
+  assert.match(
+    refused.body,
+    /cannot be limited to some series, and the credential "team" has selectors/,
+  );
+  assert.match((await ask({ url: `${API}/query?query=of_private` })).body, /"private"/);
+  await stop();
+});
+
+test("the credentials file names what is wrong with selectors", () => {
+  const parse = (changes: object) => () =>
+    parseCredentials(credentialsFile([{ ...TEAM, ...changes }]).toString());
+  assert.throws(
+    parse({ selectors: ["{ns=a}"] }),
+    /credentials\[0\]\.selectors\[0\]: .*parse error/,
+  );
+  assert.throws(parse({ selectors: [{ 'ns="a"': "" }] }), /must be a selector in quotes/);
+  assert.throws(parse({ selectors: [] }), /must have a selector/);
+  assert.throws(parse({ scopes: ["read", "write"] }), /scopes: selectors limit only reads/);
+});
+
+test("a list of values is one selector, and so one read", () => {
+  const selectors = ["a", "b.c"].map((value) => [{ type: "=", name: "ns", value } as const]);
+  assert.deepEqual(permittedSelectors([joinedSelectors(selectors)], "t"), [
+    [{ type: "=~", name: "ns", value: "a|b\\.c" }],
+  ]);
+});
