@@ -48,6 +48,7 @@ import { noRules } from "./programs/no-rules.ts";
 import { ordinaryLoad } from "./programs/ordinary-load.ts";
 import { outage } from "./programs/outage.ts";
 import { paced } from "./programs/paced.ts";
+import { policy } from "./programs/policy.ts";
 import type { BenchProgram } from "./programs/program.ts";
 import { otlpIngest, remoteWrite2 } from "./programs/protocols.ts";
 import { pushBodies } from "./programs/push-bodies.ts";
@@ -81,6 +82,7 @@ const PROGRAMS = [
   histogramQuery,
   paced,
   auth,
+  policy,
   newSeries,
   cut,
   start,

@@ -25,6 +25,7 @@ const ROWS: Readonly<Record<string, readonly string[]>> = {
   "histogram-ingest": ["histogram-ingest-cpu", "histogram-memory"],
   "histogram-query": ["histogram-query-cpu"],
   auth: ["auth-flood"],
+  policy: ["policy-small", "policy-large"],
   paced: ["paced-cpu", "paced-p99"],
   "new-series": ["new-series-cpu", "memory-per-series"],
   start: ["start-cpu", "start-query-cpu", "version-cpu"],

@@ -183,6 +183,16 @@ test("every querier reads every sidecar, and says so when one is missing", {
     assert.deepEqual(await up(frontend, { query: '{"service.name"="x"}' }), complete([]));
   });
 
+  await t.test("a label policy applies to a sidecar's own and external labels", async () => {
+    const eu = { extra_label: "cluster=eu" };
+    assert.deepEqual(await up(frontend, eu), complete(["eu/a"]));
+    assert.deepEqual(await ask(frontend, "label/cluster/values", eu), complete(["eu"]));
+    const others = { "extra_filters[]": '{job!="shared"}' };
+    assert.deepEqual(await up(frontend, others), complete([]));
+    const { data: jobs, notes } = await ask(frontend, "label/job/values", others);
+    assert.deepEqual([(jobs as string[]).includes("shared"), notes], [false, ""]);
+  });
+
   await t.test("a second source with the same labels is refused, and queries warn", async () => {
     const twin = await site.node("twin", "sidecar", twinPrometheus);
     const reply = await pollUntil("a warning", WAIT_MS, async () => {

@@ -1,4 +1,5 @@
 /** docs/reference/input-limits.md. A figure comes from its constant or its option, so that the page cannot drift from the code. */
+
 import { OPEN_REQUESTS_SHARE } from "../../src/api/open-requests.ts";
 import { READ_REQUEST_BYTES_MAX } from "../../src/api/read-routes.ts";
 import { must } from "../../src/base/assert.ts";
@@ -26,6 +27,7 @@ import { ARRIVING_SHARE } from "../../src/http/arriving-requests.ts";
 import { HEADER_BYTES_MAX, HEADERS_MAX, HTTP_DEFAULTS } from "../../src/http/options.ts";
 import { PARAMETER_LENGTH_MAX, PARAMETERS_MAX } from "../../src/http/parameters.ts";
 import { REGEX_SIZE_MAX } from "../../src/model/compiled-matcher.ts";
+import { POLICY_SELECTORS_MAX } from "../../src/model/label-policy.ts";
 import { MATCHERS_MAX, PATTERNS_SIZE_MAX } from "../../src/model/matcher-limits.ts";
 import { SUBQUERY_STEPS_MAX } from "../../src/promql/plan/memory.ts";
 import {
@@ -174,6 +176,11 @@ const READS: readonly Row[] = [
   configured("Exemplars of a response", "limits.max_fetched_exemplars_per_query", "422"),
   configured("Time of a query", "querier.timeout", "503"),
   configured("Tenants of a request", "tenant_federation.max_tenants", "400"),
+  fixed(
+    "Selectors of a label policy for one tenant; those that differ in one value count once",
+    String(POLICY_SELECTORS_MAX),
+    "400",
+  ),
   fixed("`replicaLabels[]`", "100", "400"),
   configured(
     "`label_names[]`",
