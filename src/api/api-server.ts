@@ -16,13 +16,21 @@ import { routeName } from "../http/route-names.ts";
 import type { QuerierOptions } from "../query/options.ts";
 import { newQueryStats } from "../query/stats.ts";
 import { isFederated } from "../query/tenants.ts";
-import type { ActiveQueries, Caller } from "./active-queries.ts";
+import type { QueryCaller } from "../rpc/calls/queries.ts";
+import type { ActiveQueries } from "./active-queries.ts";
 import type { ApiRoute, Call, RawResponse } from "./api-route.ts";
 import type { JsonParts } from "./json.ts";
 import type { QueryApiMetrics } from "./metrics.ts";
 import { OpenRequests } from "./open-requests.ts";
+import { callerOf } from "./query-caller.ts";
 import type { QueryHistory } from "./query-history.ts";
-import { finishedQuery, type Outcome, serverTiming, statsFields } from "./query-log.ts";
+import {
+  addCallerFields,
+  finishedQuery,
+  type Outcome,
+  serverTiming,
+  statsFields,
+} from "./query-log.ts";
 import { ResponseMemory } from "./response-memory.ts";
 
 const JSON_HEADERS = { "content-type": "application/json; charset=utf-8" };
@@ -93,7 +101,8 @@ export class ApiServer {
       stats: newQueryStats(),
       request: undefined,
     };
-    const leave = isQuery ? overview.active.add(call, callerOf(request, route), end) : undefined;
+    const caller = isQuery ? callerOf(request) : undefined;
+    const leave = caller && overview.active.add({ op: route.op, caller, call }, end);
     const outcome: Outcome = { responseBytes: 0, error: undefined, wallMs: 0 };
     try {
       if (route.isForOneTenant && isFederated(tenant)) {
@@ -120,7 +129,7 @@ export class ApiServer {
       // Off the client's path. Also, the error handler sets a failure's status after this.
       whenClosed(reply, () => {
         this.#observe(request, reply, url, outcome.wallMs);
-        if (isQuery) this.#record(request, call, url, outcome);
+        if (caller !== undefined) this.#record(request, call, caller, url, outcome);
       });
     }
   }
@@ -139,14 +148,21 @@ export class ApiServer {
     requestDuration.observe({ ...labels, status_code: String(statusCode) }, wallMs / 1000);
   }
 
-  #record(request: FastifyRequest, call: Call, url: string, outcome: Outcome): void {
+  #record(
+    request: FastifyRequest,
+    call: Call,
+    caller: QueryCaller,
+    url: string,
+    outcome: Outcome,
+  ): void {
     const { clock, logger, overview } = this.#deps;
     const { logLongerThanMs } = this.#options;
     const nowMs = clock.nowMs();
-    const finished = finishedQuery(call, outcome, nowMs);
+    const finished = finishedQuery(call, caller, outcome, nowMs);
     if (finished !== undefined) overview.history.add(finished);
     const slow = logLongerThanMs !== 0 && outcome.wallMs > logLongerThanMs;
     const fields = statsFields(request, call, url, outcome, nowMs);
+    addCallerFields(fields, caller);
     if (slow) logger.info(fields, "query stats");
     else logger.debug(fields, "query stats");
   }
@@ -159,11 +175,6 @@ function toResponse(result: JsonParts | Buffer | RawResponse): {
   if (Buffer.isBuffer(result)) return { parts: [result], headers: JSON_HEADERS };
   if ("body" in result) return { parts: [result.body], headers: result.headers };
   return { parts: result, headers: JSON_HEADERS };
-}
-
-function callerOf({ ip, headers }: FastifyRequest, { op }: ApiRoute): Caller {
-  const clientAddress = ip.replace(/^::ffff:/, "");
-  return { op, clientAddress, userAgent: headers["user-agent"] ?? "" };
 }
 
 /** Runs once the response is sent, or at once if the client has disconnected. */

@@ -1,8 +1,9 @@
 /** Bounded history of query costs: the latest queries, and totals per query text. */
-import { Buffer } from "node:buffer";
 import { hash } from "node:crypto";
 import { LRUCache } from "lru-cache";
 import type { WindowedQuery } from "../query/window.ts";
+import type { QueryCaller } from "../rpc/calls/queries.ts";
+import { shortened } from "./query-caller.ts";
 
 export interface QueryCost {
   readonly wallMs: number;
@@ -17,17 +18,18 @@ export interface QueryCost {
 
 export interface FinishedQuery extends QueryCost {
   readonly tenant: string;
+  readonly caller: QueryCaller;
   readonly request: WindowedQuery;
   readonly endedAtMs: number;
   /** Undefined on success. */
-  readonly error: string | undefined;
+  readonly error?: string | undefined;
 }
 
 export interface KnownQuery extends FinishedQuery {
   readonly isShortened: boolean;
 }
 
-/** All queries of a tenant with the same text. */
+/** All queries of a tenant with the same text and label policy. */
 export interface QueryShape extends QueryCost {
   readonly id: string;
   readonly count: number;
@@ -54,14 +56,16 @@ export const QUERY_HISTORY_DEFAULTS: QueryHistoryOptions = {
 
 const ERROR_MAX_CHARACTERS = 500;
 
-const COSTS = [
+const SUMS = [
+  "count",
+  "failedCount",
   "wallMs",
   "cpuMs",
   "samples",
   "chunkBytes",
   "cachedSteps",
   "askedSteps",
-] as const satisfies readonly (keyof QueryCost)[];
+] as const satisfies readonly (keyof QueryShape)[];
 
 export class QueryHistory {
   readonly #options: QueryHistoryOptions;
@@ -93,8 +97,9 @@ export class QueryHistory {
       request: { query: text, startMs, endMs, stepMs },
     };
     this.#recent.set(this.#count++, entry);
-    const id = shapeId(query);
-    this.#shapes.set(id, addedTo(this.#shapes.get(id), id, entry));
+    const shape = shapeOf(shapeId(query), entry);
+    const known = this.#shapes.get(shape.id);
+    this.#shapes.set(shape.id, known === undefined ? shape : sumOf(shape, known));
   }
 
   /** Newest first. */
@@ -108,29 +113,40 @@ export class QueryHistory {
   }
 }
 
-function addedTo(known: QueryShape | undefined, id: string, last: KnownQuery): QueryShape {
-  const sums = Object.fromEntries(COSTS.map((name) => [name, (known?.[name] ?? 0) + last[name]]));
+/** Adds up the shapes of several members. Most recently run first. */
+export function mergedShapes(shapes: readonly QueryShape[]): QueryShape[] {
+  const newestFirst = shapes.toSorted((a, b) => b.last.endedAtMs - a.last.endedAtMs);
+  return Array.from(Map.groupBy(newestFirst, ({ id }) => id).values(), (group) =>
+    group.reduce(sumOf),
+  );
+}
+
+function shapeOf(id: string, last: KnownQuery): QueryShape {
+  const { wallMs, cpuMs, samples, chunkBytes, cachedSteps, askedSteps } = last;
+  const cost = { wallMs, cpuMs, samples, chunkBytes, cachedSteps, askedSteps };
   return {
     id,
     last,
-    ...(sums as Record<(typeof COSTS)[number], number>),
-    count: (known?.count ?? 0) + 1,
-    failedCount: (known?.failedCount ?? 0) + (last.error === undefined ? 0 : 1),
-    slowestMs: Math.max(known?.slowestMs ?? 0, last.wallMs),
+    ...cost,
+    count: 1,
+    failedCount: last.error === undefined ? 0 : 1,
+    slowestMs: wallMs,
   };
 }
 
-function shapeId({ tenant, request }: FinishedQuery): string {
-  return hash("sha256", `${tenant}\n${request.query}`, "base64url").slice(0, 16);
+function sumOf(newer: QueryShape, older: QueryShape): QueryShape {
+  const sum = { ...newer, slowestMs: Math.max(newer.slowestMs, older.slowestMs) };
+  for (const name of SUMS) sum[name] += older[name];
+  return sum;
 }
 
-/** Copies, because a substring retains its whole parent string. */
-function shortened(text: string, charactersMax: number): string {
-  const start = text.length > charactersMax ? `${text.slice(0, charactersMax)}…` : text;
-  return Buffer.from(start).toString();
+/** With the policies, so that a restricted team's totals say nothing of another's series. */
+function shapeId({ tenant, caller, request }: FinishedQuery): string {
+  const text = `${tenant}\n${caller.policies.join()}\n${request.query}`;
+  return hash("sha256", text, "base64url").slice(0, 16);
 }
 
-/** Includes a fixed overhead per entry. */
+/** Includes a fixed overhead per entry, which covers the caller's usual size. */
 function sizeOf({ request, tenant, error = "" }: KnownQuery): number {
-  return 2 * (request.query.length + tenant.length + error.length) + 256;
+  return 2 * (request.query.length + tenant.length + error.length) + 512;
 }

@@ -4,7 +4,9 @@ import { errorMessage, OpError } from "../base/errors.ts";
 import { routeName } from "../http/route-names.ts";
 import { type QueryStats, resolutionTexts } from "../query/stats.ts";
 import type { QueryWindow } from "../query/window.ts";
+import type { QueryCaller } from "../rpc/calls/queries.ts";
 import type { Call } from "./api-route.ts";
+import { callerFields } from "./query-caller.ts";
 import type { FinishedQuery } from "./query-history.ts";
 
 export interface Outcome {
@@ -81,6 +83,12 @@ export function statsFields(
   return fields;
 }
 
+export function addCallerFields(fields: Record<string, unknown>, caller: QueryCaller): void {
+  for (const [name, value] of Object.entries(callerFields(caller))) {
+    if (value !== "") fields[name] ??= value;
+  }
+}
+
 function timeFields(window: QueryWindow | undefined, nowMs: number): Record<string, string> {
   if (window === undefined) return {};
   const seconds = (ms: number): string => `${ms / 1000}s`;
@@ -99,12 +107,14 @@ function outcomeOf(error: unknown): string {
 /** Undefined if the parameters were invalid. */
 export function finishedQuery(
   { tenant, request, stats }: Call,
+  caller: QueryCaller,
   { error, wallMs }: Outcome,
   endedAtMs: number,
 ): FinishedQuery | undefined {
   if (request === undefined) return undefined;
   return {
     tenant,
+    caller,
     request,
     endedAtMs,
     wallMs,

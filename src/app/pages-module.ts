@@ -3,8 +3,10 @@
 import { flagTexts, printConfig, userLimits } from "../config/print.ts";
 import { lacksHaTracker } from "../config/warnings.ts";
 import { blocksSources } from "../status/blocks-sources.ts";
+import { clusterQueries } from "../status/cluster-queries.ts";
 import { clusterSources, formKey } from "../status/cluster-sources.ts";
 import { NodeHealth } from "../status/node-health.ts";
+import { QueryMembers } from "../status/query-members.ts";
 import { registerRuntimeInfo } from "../status/runtime-info.ts";
 import { TenantUsage } from "../status/tenant-usage.ts";
 import { BUILD } from "../sys/build.ts";
@@ -57,6 +59,9 @@ export const pagesModule = module(
     };
     const health = new NodeHealth(context, parts);
     const usage = new TenantUsage(context, parts);
+    const queryMembers = new QueryMembers(context, parts, parts.queryOverview);
+    const hasExplore = parts.queryOverview !== undefined;
+    const isCluster = !cluster.isSingleProcess;
     http.routes((app) => registerRuntimeInfo(app, context, limits));
     http.routes((app) =>
       registerPages(app, options, {
@@ -88,23 +93,29 @@ export const pagesModule = module(
           analysis: parts.queryApi,
           slicer: context.machine.slicer,
           gate: parts.gate.hook,
-          isCluster: !cluster.isSingleProcess,
+          isCluster,
           tenants: async () => (await usage.cluster()).tenants,
         },
-        queries: parts.queryOverview && {
-          ...parts.queryOverview,
-          nowMs: () => context.machine.clock.nowMs(),
-        },
+        queries:
+          hasExplore || isCluster
+            ? {
+                ...clusterQueries(() => queryMembers.all(), context.machine.clock),
+                isCluster,
+                hasExplore,
+              }
+            : undefined,
       }),
     );
     return {
       part: undefined,
       start: async () => {
         usage.start();
+        queryMembers.start();
         await health.start();
       },
       stop: async () => {
         usage.stop();
+        await queryMembers.stop();
         await health.stop();
       },
     };

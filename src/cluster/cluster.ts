@@ -231,7 +231,7 @@ export class Cluster {
       const where = `${this.#config.bindAddr}:${this.#config.bindPort}`;
       throw cannotGossip(error, where);
     }
-    if (isUpgraded) this.#advertise(gossip, "upgraded");
+    if (isUpgraded) this.advertise({ upgraded: "yes" });
     logger.info(
       { address: addressText(gossip.address), node: gossip.status.nodeName, label: this.label },
       "gossip is listening",
@@ -246,7 +246,7 @@ export class Cluster {
     gossip.onMemberChange(() => queueMicrotask(() => this.#reviewRefusals()));
     if (!this.#isStopped) for (const snapshot of this.#snapshots) snapshot.onJoined();
     if (result.decision === "unsynced") void this.#retryBootstrap(gossip);
-    else this.#markSynced(gossip);
+    else this.#markSynced();
     if (!hasPeers) this.#joinFirstSender(gossip);
     if (joinMembers.length > 0) this.#rejoinLater(!hasPeers);
   }
@@ -302,20 +302,22 @@ export class Cluster {
     while (!this.#isStopped) {
       const { decision } = await this.#runBootstrap(gossip, BACKGROUND_RETRY_MS);
       if (decision === "unsynced" || decision === "other-bucket") continue;
-      this.#markSynced(gossip);
+      this.#markSynced();
       return;
     }
   }
 
-  #markSynced(gossip: Gossip): void {
+  #markSynced(): void {
     this.#isSynced = true;
     this.#reviewRefusals();
-    this.#advertise(gossip, "settled");
+    this.advertise({ settled: "yes" });
   }
 
-  #advertise(gossip: Gossip, flag: keyof MetaFlags): void {
-    if (this.#isStopped) return;
-    this.#flags[flag] = "yes";
+  /** Adds to this member's gossip metadata. */
+  advertise(flags: MetaFlags): void {
+    const { gossip } = this;
+    if (gossip === undefined || this.#isStopped) return;
+    Object.assign(this.#flags, flags);
     const meta = metaOf(this.#context, this.#startedAtMs, this.#flags);
     void gossip.updateMeta(meta, NOTIFY_TIMEOUT_MS);
   }

@@ -8,7 +8,10 @@ import { interfaceChoice } from "./interfaces.ts";
 import { hasIngester, instanceId } from "./ring-names.ts";
 import { gossipKeys, tokenFingerprints } from "./secrets.ts";
 
-export type MetaFlags = Partial<Record<"settled" | "upgraded", "yes">>;
+export type MetaFlags = Partial<Record<"settled" | "upgraded", "yes">> & {
+  /** The RPC address at which it lists its queries. */
+  queries?: string;
+};
 
 export function gossipOptions(context: Context, label: string, startedAtMs: number): GossipOptions {
   const { config, machine } = context;

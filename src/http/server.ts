@@ -25,7 +25,6 @@ import type { Logger } from "../base/logger.ts";
 import type { MemoryAccount, MemoryBudget } from "../base/memory-budget.ts";
 import { addressText } from "../base/network.ts";
 import { alsoOnIpv6Loopback } from "../sys/ipv6-loopback.ts";
-import { wantsJson } from "./accept.ts";
 import { type Access, changesState } from "./access.ts";
 import { ArrivingRequests } from "./arriving-requests.ts";
 import { isAudited, writeAudit } from "./audit-log.ts";
@@ -33,6 +32,7 @@ import { AccessGuard } from "./auth/access-guard.ts";
 import type { Caller } from "./auth/credentials-file.ts";
 import { BODY_WANTED, lingerAfter, readBody } from "./body.ts";
 import { crossSiteRefusal } from "./cross-site.ts";
+import { type ErrorPage, errorBody } from "./error-body.ts";
 import { answerFor, type ErrorAnswer } from "./errors.ts";
 import { exposureWarning } from "./exposure.ts";
 import { FileWatcher } from "./file-watcher.ts";
@@ -44,7 +44,6 @@ import { type BodyParser, withMultipartFields } from "./multipart.ts";
 import { namedTenantRefusal } from "./named-tenant.ts";
 import { KnownPaths } from "./not-found.ts";
 import { HEADER_BYTES_MAX, HEADERS_MAX, type HttpOptions } from "./options.ts";
-import { pathOf } from "./parameters.ts";
 import { ReadTimeouts } from "./read-timeouts.ts";
 import { logRequest, type RequestFailure } from "./request-log.ts";
 import { routeName, UNMATCHED_ROUTE } from "./route-names.ts";
@@ -72,6 +71,7 @@ declare module "fastify" {
     readonly bodyBudget: MemoryBudget | undefined;
     /** `app.get(path, { onRequest: app.requireTenant }, …)`: 401 or 400 before the body is read. */
     requireTenant: TenantHook;
+    setErrorPage: (page: ErrorPage) => void;
   }
   interface FastifyContextConfig {
     /** Named in the 413 text of the route: "-distributor.max-recv-msg-size". */
@@ -160,6 +160,7 @@ export class HttpServer {
   readonly #app: FastifyInstance;
   #secondListener: AsyncDisposable | undefined;
   #allowedHosts: readonly string[] | undefined;
+  #errorPage: ErrorPage | undefined;
   #shutdown: Promise<void> | undefined;
 
   constructor(options: HttpOptions, deps: HttpServerDependencies) {
@@ -307,6 +308,7 @@ export class HttpServer {
   #prepareApp({ bodyBudget, noteGarbage }: HttpServerDependencies): void {
     const app = this.#app;
     app.decorate("requireTenant", tenantHook(this.#options));
+    app.decorate("setErrorPage", (page: ErrorPage) => void (this.#errorPage = page));
     app.decorate("bodyBudget", bodyBudget);
     app.decorateRequest("tenant", "");
     app.decorateRequest("caller", undefined);
@@ -443,7 +445,7 @@ export class HttpServer {
     const special = errorFormat?.(answer, request);
     const status = special?.status ?? (answer.status === 413 ? tooLargeStatus : answer.status);
     if (special !== undefined) void reply.type(special.type);
-    const text = special?.body ?? this.#errorText(answer, request, reply);
+    const text = special?.body ?? errorBody(answer, reply, this.#options, this.#errorPage);
     void reply.code(status).header("x-content-type-options", "nosniff");
     if (answer.retryAfterSeconds !== undefined) {
       void reply.header("retry-after", Math.ceil(answer.retryAfterSeconds));
@@ -462,21 +464,6 @@ export class HttpServer {
       clock: this.#clock,
       lingerMs: this.#options.readTimeoutMs,
     });
-  }
-
-  #errorText(answer: ErrorAnswer, request: FastifyRequest, reply: FastifyReply): string {
-    const { pathPrefix, prometheusPrefix } = this.#options;
-    if (pathOf(request.url).startsWith(`${pathPrefix}${prometheusPrefix}/`)) {
-      void reply.type("application/json; charset=utf-8");
-      const { errorType, message } = answer;
-      return JSON.stringify({ status: "error", errorType, error: message });
-    }
-    if (answer.status === 403 && wantsJson(request)) {
-      void reply.type("application/json; charset=utf-8");
-      return JSON.stringify({ error: answer.message });
-    }
-    void reply.type("text/plain; charset=utf-8");
-    return `${answer.message}\n`;
   }
 }
 

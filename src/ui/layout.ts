@@ -30,6 +30,7 @@ export interface PageFrame {
   /** Of the tenants with blocks in object storage, if this process has to do with them. */
   readonly blocksPath?: string | undefined;
   /** The process answers queries: the first page is the one for them. */
+  readonly hasExplore?: boolean;
   readonly hasQueries?: boolean;
   readonly hasRules?: boolean;
   readonly hasCardinality?: boolean;
@@ -48,15 +49,24 @@ export interface Page {
 }
 
 export function sendPage(reply: FastifyReply, frame: PageFrame, page: Page): FastifyReply {
+  return reply.send(pageText(reply, frame, page));
+}
+
+/** Also sets the headers. */
+export function pageText(reply: FastifyReply, frame: PageFrame, page: Page): string {
   const { request } = reply;
-  const text = renderPage(frame, page, request);
-  return reply
+  void reply
     .type("text/html; charset=utf-8")
     .header("content-security-policy", CONTENT_SECURITY_POLICY)
     .header("x-content-type-options", "nosniff")
     .header("referrer-policy", "same-origin")
-    .header("cache-control", "no-store")
-    .send(withRelativeLinks(text, request, frame.pathPrefix));
+    .header("cache-control", "no-store");
+  return withRelativeLinks(renderPage(frame, page, request), request, frame.pathPrefix);
+}
+
+/** Without Explore, "/" is the operator's status page. */
+export function homePath({ hasExplore }: PageFrame, { seesAll }: FastifyRequest): string {
+  return hasExplore === true || seesAll ? "/" : TENANTS_PATH;
 }
 
 function renderPage(frame: PageFrame, page: Page, request: FastifyRequest): string {
@@ -77,7 +87,7 @@ ${["style.css", ...styles].map(
 </head>
 <body${isWide ? html` class="wide"` : undefined}>
 <header>
-<a href="${pathPrefix}/"><span class="mark">M</span><b>Muninn</b></a>
+<a href="${pathPrefix}${homePath(frame, request)}"><span class="mark">M</span><b>Muninn</b></a>
 ${isLive ? liveBar : undefined}
 <nav>${navigation(frame, request)}</nav>
 <button type="button" class="scheme" data-scheme-switch hidden></button>
@@ -101,7 +111,7 @@ function navigation(frame: PageFrame, request: FastifyRequest): Html[] {
   const isTeam = seesAll || (caller?.scopes.has("read") ?? true);
   const tenantsText = hasSeveralTenants(request) ? "Tenants" : "Tenant";
   const links: readonly (readonly [string | undefined, string, isShown: boolean | undefined])[] = [
-    ["/", "Explore", isTeam && hasQueries],
+    ["/", "Explore", isTeam && frame.hasExplore],
     [ACTIVE_PATH, "Queries", isTeam && hasQueries],
     [RULES_PATH, "Rules", isTeam && hasRules],
     [CARDINALITY_PATH, "Cardinality", isTeam && hasCardinality],

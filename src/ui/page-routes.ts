@@ -74,11 +74,11 @@ export function registerClusterPages(
 
 export function registerQueriesPages(
   app: FastifyInstance,
-  options: FormPagesOptions,
+  frame: PageFrame,
   source: QueriesPagesSource,
 ): void {
-  form(app, ACTIVE_PATH, (code) => code.activeQueriesHandlers(options, source), TEAM);
-  page(app, STATISTICS_PATH, (code) => code.statisticsHandler(options.frame, source), TEAM);
+  form(app, ACTIVE_PATH, (code) => code.activeQueriesHandlers(frame, source), TEAM);
+  page(app, STATISTICS_PATH, (code) => code.statisticsHandler(frame, source), TEAM);
 }
 
 export function registerBlocksPages(

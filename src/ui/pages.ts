@@ -14,6 +14,7 @@ import { buildInfo, type RulerFeatures } from "./build-info.ts";
 import type { CardinalitySource } from "./cardinality/cardinality-page.ts";
 import type { ClusterSources } from "./cluster/cluster-pages.ts";
 import type { ConfigurationSources } from "./configuration-page.ts";
+import { errorPage } from "./error-page.ts";
 import { exploreBundle } from "./explore/bundle.ts";
 import { registerExplore } from "./explore/explore-routes.ts";
 import { CONFIGURATION_PATH, type PageFrame, sendPage } from "./layout.ts";
@@ -49,7 +50,7 @@ export interface PagesOptions {
   readonly isSharding?: boolean;
   /** Absent: none. */
   readonly rulerFeatures?: () => RulerFeatures;
-  /** Secret of the forms, see FormGuard; needed where there are pages of a cluster or of queries. */
+  /** Secret of the forms, see FormGuard; needed where there are pages of a cluster. */
   readonly formKey?: Uint8Array;
 }
 
@@ -77,7 +78,7 @@ export interface PagesSources extends ConfigurationSources {
   readonly cluster?: ClusterSources;
   /** Absent: this process neither serves nor compacts blocks. */
   readonly blocks?: BlocksPagesSources | undefined;
-  /** Absent: this process answers no queries. */
+  /** Absent: neither this process nor a cluster around it answers queries. */
   readonly queries?: QueriesPagesSource | undefined;
   /** Absent: this process serves no cardinality API. */
   readonly cardinality?: CardinalitySource | undefined;
@@ -91,15 +92,18 @@ export function registerPages(
   sources: PagesSources,
 ): void {
   const ring = sources.cluster?.rings[0];
+  const hasExplore = sources.queries?.hasExplore === true;
   const frame: PageFrame = {
     pathPrefix: options.pathPrefix,
     version: options.build.version,
     ringPath: ring === undefined ? undefined : ringPaths(ring.name)[0],
     blocksPath: sources.blocks && blocksLinks(sources.blocks)[0]?.[0],
+    hasExplore,
     hasQueries: sources.queries !== undefined,
     hasRules: sources.rules !== undefined,
     hasCardinality: sources.cardinality !== undefined,
   };
+  app.setErrorPage(errorPage(frame));
   registerAssets(app);
   registerProbes(app, options, sources);
   registerStatus(app, frame, sources);
@@ -108,7 +112,7 @@ export function registerPages(
   app.get(CONFIGURATION_PATH, OPERATOR, configuration);
   const forms = () => ({ frame, formKey: must(options.formKey, "forms need a key") });
   if (sources.cluster !== undefined) registerClusterPages(app, forms(), sources.cluster);
-  if (sources.queries !== undefined) registerQueriesPages(app, forms(), sources.queries);
+  if (sources.queries !== undefined) registerQueriesPages(app, frame, sources.queries);
   const { rules, cardinality } = sources;
   if (rules !== undefined) {
     const handler = onFirstUse((code) => code.rulesHandler(frame, rules));
@@ -126,7 +130,7 @@ export function registerPages(
   const connection = {
     ...options,
     takesPushes: isAlso("distributor"),
-    hasQueries: sources.queries !== undefined,
+    hasQueries: hasExplore,
   };
   const isCluster = sources.cluster?.memberlist !== undefined;
   const cardinalityPath = cardinality && options.pathPrefix + CARDINALITY_PATH;
@@ -150,7 +154,7 @@ export function registerPages(
     })),
   );
   app.get("/status", OPERATOR, status);
-  if (sources.queries !== undefined) {
+  if (hasExplore) {
     const data = { ...connection, tenantPaths: tenantPaths(sources) };
     registerExplore(app, frame, data, exploreBundle());
   } else {

@@ -37,7 +37,7 @@ test("a query is listed from its first moment to its last, and ends when an oper
     [second?.op, second?.call.stats.stage, second?.call.request?.endMs],
     ["query_range", "query queue", 61_000],
   );
-  assert.equal(second?.clientAddress, "127.0.0.1");
+  assert.equal(second?.caller.clientAddress, "127.0.0.1");
 
   for (const [query, answer] of [
     [second, waiting],
@@ -47,7 +47,7 @@ test("a query is listed from its first moment to its last, and ends when an oper
     const { status, body } = await answer;
     assert.deepEqual(
       [status, body.errorType, body.error],
-      [422, "canceled", "the query was canceled by an operator"],
+      [422, "canceled", "the query was canceled by an operator or a user of its tenant"],
     );
     assert.equal(active.kill(query?.id ?? ""), false);
   }
@@ -58,8 +58,8 @@ test("a query is listed from its first moment to its last, and ends when an oper
     api.overview.history.recent().map(({ request, error }) => [request.query, error]),
     [
       ["up", undefined],
-      ["spin", "the query was canceled by an operator"],
-      ["up", "the query was canceled by an operator"],
+      ["spin", "the query was canceled by an operator or a user of its tenant"],
+      ["up", "the query was canceled by an operator or a user of its tenant"],
     ],
   );
 });

@@ -2,10 +2,12 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import * as fc from "fast-check";
 import { type FinishedQuery, QueryHistory } from "../../src/api/query-history.ts";
+import { CALLER } from "../testkit/query-caller.ts";
 
 function finished(query: string, change: Partial<FinishedQuery> = {}): FinishedQuery {
   return {
     tenant: "t",
+    caller: CALLER,
     request: { query, startMs: 0, endMs: 60_000, stepMs: 1000 },
     endedAtMs: 0,
     wallMs: 10,

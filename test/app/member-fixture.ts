@@ -20,6 +20,7 @@ export interface MemberOptions {
   readonly explicit?: readonly string[];
   readonly limits?: Config["limits"];
   readonly multitenancy?: boolean;
+  readonly tenantFederation?: Config["tenantFederation"];
   readonly queryFrontend?: Partial<Config["queryFrontend"]>;
   readonly server?: Partial<Config["server"]>;
   readonly memberlist?: Partial<Config["memberlist"]>;
@@ -36,6 +37,7 @@ export function member(id: string, target: Config["target"], options: MemberOpti
   const config: Partial<Config> = {
     target,
     ...(options.ingesterClient && { ingesterClient: options.ingesterClient }),
+    ...(options.tenantFederation && { tenantFederation: options.tenantFederation }),
     ...(options.limits && { limits: options.limits }),
     server: {
       ...server,

@@ -1,7 +1,9 @@
 /** For each call between members: the arguments and results with which wire.test.ts records it. */
+
 import { newQueryStats } from "../../src/query/stats.ts";
 import { ALL_STORED } from "../../src/rpc/ingester.ts";
 import { encodeSeries, testSeries } from "../testkit/memory-queryable.ts";
+import { CALLER } from "../testkit/query-caller.ts";
 
 export type Example = readonly [method: string, args: readonly unknown[], result: unknown];
 
@@ -180,6 +182,38 @@ const MEMBER: Example[] = [
   ["senders", ["t"], undefined],
 ];
 
+const listed = {
+  tenant: "t",
+  caller: CALLER,
+  request: { query: "up", startMs: 1, endMs: 2, stepMs: 0 },
+  isShortened: false,
+};
+const spent = { wallMs: 1, cpuMs: 2, samples: 3, chunkBytes: 4, cachedSteps: 5, askedSteps: 6 };
+const ended = { ...listed, ...spent, endedAtMs: 7, error: "e" };
+const progress = { stage: "s", pieces: 1, piecesWanted: 2, fetchedSeries: 3, fetchedChunkBytes: 4 };
+
+const QUERIES: Example[] = [
+  [
+    "running",
+    [{ tenants: ["t"], policy: "p" }],
+    {
+      nowMs: 1,
+      omitted: 0,
+      queries: [{ id: "i", op: "query", startedAtMs: 1, ...listed, ...progress }],
+    },
+  ],
+  [
+    "finished",
+    [{ tenant: "t", recentMax: 1 }],
+    {
+      nowMs: 1,
+      shapes: [{ id: "i", count: 1, failedCount: 1, slowestMs: 1, ...spent, last: ended }],
+      recent: [ended],
+    },
+  ],
+  ["cancel", [{ tenants: ["t"], id: "i" }], { isCanceled: true }],
+];
+
 const OTLP: Example[] = [
   [
     "export",
@@ -198,5 +232,6 @@ export const EXAMPLES = {
   QUERIER,
   RULER,
   MEMBER,
+  QUERIES,
   OTLP,
 };

@@ -18,6 +18,7 @@ import {
   sidecarExemplarRoutes,
 } from "../../src/rpc/calls/exemplars-metadata.ts";
 import { otlpCalls } from "../../src/rpc/calls/otlp.ts";
+import { QUERIES_CALLS } from "../../src/rpc/calls/queries.ts";
 import { REPAIR_CALLS } from "../../src/rpc/calls/repair.ts";
 import { ALL_RULER_CALLS } from "../../src/rpc/calls/ruler.ts";
 import { SIDECAR_CALLS, sidecarRoutes } from "../../src/rpc/calls/sidecar.ts";
@@ -99,6 +100,7 @@ const SERVICES: Record<keyof typeof EXAMPLES, Service> = {
   },
   RULER: plain(ALL_RULER_CALLS, rulerCallMetrics),
   MEMBER: plain<MemberStatus & Senders>({ ...STATUS_CALLS, ...SENDERS_CALLS }),
+  QUERIES: plain(QUERIES_CALLS),
   OTLP: plain(otlpCalls(7_000)),
 };
 

@@ -2,13 +2,17 @@
 
 import { ActiveQueries } from "../../src/api/active-queries.ts";
 import type { Call } from "../../src/api/api-route.ts";
+import type { QueryOverview } from "../../src/api/api-server.ts";
 import { QueryHistory } from "../../src/api/query-history.ts";
 import { SeededRandom } from "../../src/base/random.ts";
 import { newQueryStats } from "../../src/query/stats.ts";
+import { clusterQueries } from "../../src/status/cluster-queries.ts";
+import { ownQueries } from "../../src/status/own-queries.ts";
 import type { QueriesPagesSource } from "../../src/ui/queries/queries-source.ts";
+import { CALLER } from "../testkit/query-caller.ts";
 import { TestClock } from "../testkit/test-clock.ts";
 
-export interface FakeQueries extends QueriesPagesSource {
+export interface FakeQueries extends QueriesPagesSource, QueryOverview {
   /** Starts a query; its signal says whether it was ended. */
   ask(tenant: string, query: string): AbortSignal;
   /** One that is over. */
@@ -28,7 +32,11 @@ export function fakeQueries(): FakeQueries {
     endMs: nowMs,
     stepMs: 60_000,
   });
+  const member = { node: "muninn-1", queries: ownQueries({ active, history }, clock) };
   return {
+    ...clusterQueries(() => [member], clock),
+    isCluster: true,
+    hasExplore: true,
     active,
     history,
     nowMs: () => nowMs + 1500,
@@ -46,14 +54,14 @@ export function fakeQueries(): FakeQueries {
         stats: { ...newQueryStats(), stage: "query execution", pieces: 3, piecesWanted: 30 },
         request: questionOf(query),
       };
-      const asker = { op: "query_range", clientAddress: "192.0.2.7", userAgent: "Grafana/12" };
-      const leave = active.add(call, asker, end);
+      const leave = active.add({ op: "query_range", caller: CALLER, call }, end);
       end.signal.addEventListener("abort", leave);
       return end.signal;
     },
     remember: (tenant, query, cpuMs, error) =>
       history.add({
         tenant,
+        caller: CALLER,
         request: questionOf(query),
         endedAtMs: nowMs,
         wallMs: 2 * cpuMs,

@@ -29,7 +29,17 @@ test("queries under way: who, what, how far", async () => {
   assert.match((await pages.get("/queries")).body, /No query is in flight/);
   queries.ask("team-a", HOSTILE);
   const { body } = await pages.get("/queries");
-  for (const text of ["team-a", "1.5 s", "1h, every 1m", "3 of 30 split queries", "192.0.2.7"]) {
+  for (const text of [
+    "team-a",
+    "1.5 s",
+    "1h, every 1m",
+    "3 of 30 split queries",
+    "192.0.2.7",
+    "User: viewer",
+    "Dashboard: &lt;b&gt;Shop",
+    "Panel: 4",
+    "muninn-1",
+  ]) {
     assert.ok(body.includes(text), text);
   }
   assert.ok(!body.includes("<script>alert"));
@@ -40,7 +50,9 @@ test("queries under way: who, what, how far", async () => {
   assert.deepEqual(others, {
     op: "query_range",
     tenant: "team-a",
+    node: "muninn-1",
     query: HOSTILE,
+    shortened: false,
     step: 60,
     started: "2023-11-14T22:13:20.000Z",
     stage: "query execution",
@@ -49,6 +61,12 @@ test("queries under way: who, what, how far", async () => {
     chunk_bytes: 0,
     client_address: "192.0.2.7",
     user_agent: "Grafana/12",
+    credential: "grafana",
+    grafana_user: "viewer",
+    dashboard_uid: "d1",
+    dashboard_title: "<b>Shop</b>",
+    panel_id: "4",
+    panel_title: "",
   });
 });
 
@@ -58,22 +76,15 @@ test("a query is ended by the form of its page, or by a program", async () => {
   const first = queries.ask("t", "up");
   const second = queries.ask("t", "down");
   const [one, other] = queries.active.all().map(({ id }) => id);
-  const { body } = await pages.get("/queries");
-  const [token = ""] = [...body.matchAll(/name="form_token" value="([^"]+)"/g)].map(
-    ([, value]) => value,
-  );
-
   const kill = one ?? "";
   assert.equal(
     (await pages.kill({ kill }, { ...BROWSER, "sec-fetch-site": "cross-site" })).statusCode,
     403,
   );
-  assert.equal((await pages.kill({ kill }, BROWSER)).statusCode, 403);
-  const ofOther = await pages.kill({ kill: other ?? "", form_token: token }, BROWSER);
-  assert.equal(ofOther.statusCode, 403, "the token is good for its own query only");
+  assert.equal((await pages.kill({ kill }, { origin: "http://other.test" })).statusCode, 403);
   assert.deepEqual([first.aborted, second.aborted], [false, false]);
 
-  const done = await pages.kill({ kill, form_token: token }, BROWSER);
+  const done = await pages.kill({ kill }, BROWSER);
   assert.deepEqual([done.statusCode, done.headers.location], [302, "./queries"]);
   assert.deepEqual([first.aborted, second.aborted], [true, false]);
 
@@ -82,14 +93,14 @@ test("a query is ended by the form of its page, or by a program", async () => {
   assert.equal(second.aborted, true);
   const late = await pages.kill({ kill: other ?? "" }, JSON_ACCEPTED);
   assert.equal(late.statusCode, 404);
-  assert.match(late.json().error, /^query .* is not running on this instance/);
+  assert.match(late.json().error, /^query .* is not running; it may have finished/);
   assert.equal((await pages.kill({}, JSON_ACCEPTED)).statusCode, 400);
 });
 
 test("what queries cost: by text, by tenant, one by one", async () => {
   const queries = fakeQueries();
   const pages = pagesOf(queries);
-  assert.match((await pages.get("/queries/statistics")).body, /has not served any queries/);
+  assert.match((await pages.get("/queries/statistics")).body, /No finished query/);
   queries.remember("team-a", "cheap", 1);
   queries.remember("team-a", HOSTILE, 900);
   queries.remember("team-b", "cheap", 5, "too <b>much</b>");

@@ -48,7 +48,7 @@ export const READ_ERROR_RULES: Readonly<Record<string, ErrorRule>> = {
   "query-killed": rule(
     422,
     "canceled",
-    "An operator canceled the query on the active queries page. Narrow the query, or contact the operator.",
+    "An operator or a user of its tenant canceled the query on `/queries`. Narrow the query, or contact the operator.",
     "debug",
   ),
   "query-blocked": rule(

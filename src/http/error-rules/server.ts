@@ -38,7 +38,7 @@ export const SERVER_ERROR_RULES: Readonly<Record<string, ErrorRule>> = {
   "query-unknown": rule(
     404,
     "not_found",
-    "The query is not running on this instance: it has finished, or runs on another one.",
+    "No such query is running: it has finished, or is of another tenant. The status is 503 if a member did not respond.",
   ),
   "bad-request": rule(
     400,

@@ -38,6 +38,7 @@ section { background: var(--card); border: 1px solid var(--line); border-radius:
 .soft { color: var(--soft); }
 .good { color: var(--good); } .bad { color: var(--bad); } .warn { color: var(--warn); }
 .notice { border-left: 4px solid var(--warn); }
+.error { white-space: pre-wrap; overflow-wrap: anywhere; }
 ul { margin: 0; padding-left: 1.1rem; }
 pre { margin: .4rem 0 0; padding: .75rem .9rem; overflow-x: auto; border-radius: .5rem;
   background: var(--back); border: 1px solid var(--line);

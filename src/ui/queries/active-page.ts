@@ -1,115 +1,87 @@
-/** The queries that this process has under way, each with a button that ends it. */
+/** The queries under way on all members, each with a button that ends it. */
 
-import type { FastifyRequest } from "fastify";
-import type { ActiveQuery } from "../../api/active-queries.ts";
+import { callerFields } from "../../api/query-caller.ts";
 import { OpError } from "../../base/errors.ts";
 import { wantsJson } from "../../http/accept.ts";
 import { requestParameters } from "../../http/parameters.ts";
-import type { QueryStats } from "../../query/stats.ts";
-import { FormGuard, TOKEN_FIELD } from "../form-guard.ts";
+import type { RunningQuery } from "../../rpc/calls/queries.ts";
 import { formatBytes, formatCount, formatElapsed, formatTime, rfc3339 } from "../format.ts";
 import { type Html, html } from "../html.ts";
-import { inItsForm } from "../json-errors.ts";
 import { type PageFrame, sendPage } from "../layout.ts";
 import { redirectTo } from "../links.ts";
-import type { FormHandlers, FormPagesOptions, PageHandler } from "../page-handler.ts";
+import type { FormHandlers, PageHandler } from "../page-handler.ts";
 import { type Column, sortedTable } from "../sorted-table.ts";
-import { visibleTenants } from "../visible-tenants.ts";
-import type { QueriesPagesSource } from "./queries-source.ts";
-import { queryLink, rangeText } from "./query-texts.ts";
+import type { OnNode, QueriesPagesSource, RunningQueries } from "./queries-source.ts";
+import { callerColumn, NODE_COLUMN, queryLink, rangeText, warningSections } from "./query-texts.ts";
 import { ACTIVE_PATH, queriesTabs } from "./tabs.ts";
+import { viewerOf } from "./viewer.ts";
 
 /** More rows than this help nobody in a browser; the JSON has all. */
 const ROWS_MAX = 500;
+const ID = /^[0-9A-Z]{26}$/;
 
-export function activeQueriesHandlers(
-  { frame, formKey }: FormPagesOptions,
-  source: QueriesPagesSource,
-): FormHandlers {
-  const guard = new FormGuard(formKey);
-  const get: PageHandler = (request, reply) => {
-    const queries = visibleQueries(source, request);
+export function activeQueriesHandlers(frame: PageFrame, source: QueriesPagesSource): FormHandlers {
+  const get: PageHandler = async (request, reply) => {
+    const { queries, warnings } = await source.running(viewerOf(request));
     const nowMs = source.nowMs();
     if (wantsJson(request)) {
-      return reply.send({ now: rfc3339(nowMs), queries: queries.map(queryJson) });
+      return reply.send({ now: rfc3339(nowMs), queries: queries.map(queryJson), warnings });
     }
     const parameters = requestParameters(request);
+    const { isCluster } = source;
     return sendPage(reply, frame, {
       title: "Queries",
-      body: activePage({ frame, guard, queries, nowMs, parameters }),
+      body: activePage({ frame, isCluster, queries, warnings, nowMs, parameters }),
       isLive: true,
       isWide: true,
     });
   };
-  const post: PageHandler = (request, reply) =>
-    inItsForm(request, reply, () => {
-      const id = kill(source, guard, request);
-      if (wantsJson(request)) return reply.send({ killed: id });
-      return redirectTo(reply, frame.pathPrefix, ACTIVE_PATH);
-    });
+  // The ID is the form's token: no other site can know it, and every member accepts it.
+  const post: PageHandler = async (request, reply) => {
+    const id = requestParameters(request).get("kill") ?? "";
+    if (id === "") throw new OpError("bad-request", "kill=<id of a query> is missing in the form");
+    if (!ID.test(id)) throw new OpError("query-unknown", "kill= is not the id of a query");
+    await source.cancel(viewerOf(request), id);
+    if (wantsJson(request)) return reply.send({ killed: id });
+    return redirectTo(reply, frame.pathPrefix, ACTIVE_PATH);
+  };
   return { get, post };
 }
 
-function visibleQueries(source: QueriesPagesSource, request: FastifyRequest): ActiveQuery[] {
-  const isVisible = visibleTenants(request);
-  return source.active.all().filter(({ call }) => isVisible(call.tenant));
-}
-
-/** `POST kill=ID` */
-function kill(source: QueriesPagesSource, guard: FormGuard, request: FastifyRequest): string {
-  const parameters = requestParameters(request);
-  const id = parameters.get("kill") ?? "";
-  if (id === "") throw new OpError("bad-request", "kill=<id of a query> is missing in the form");
-  if (guard.isStale(request, parameters.get(TOKEN_FIELD), "kill", id)) {
-    throw new OpError(
-      "cross-site-request",
-      "the page was out of date; nothing was done: reload it",
-    );
-  }
-  const isVisible = visibleQueries(source, request).some((query) => query.id === id);
-  if (!isVisible || !source.active.kill(id)) {
-    throw new OpError(
-      "query-unknown",
-      `query ${id} is not running on this instance; it may have finished`,
-    );
-  }
-  return id;
-}
-
-function queryJson({ id, op, clientAddress, userAgent, startedAtMs, call }: ActiveQuery): object {
-  const { tenant, request, stats } = call;
+function queryJson(query: OnNode<RunningQuery>): object {
+  const { id, op, tenant, node, request, stage } = query;
   return {
     id,
     op,
     tenant,
+    node,
     query: request?.query ?? null,
+    shortened: query.isShortened,
     start: request === undefined ? null : request.startMs / 1000,
     end: request === undefined ? null : request.endMs / 1000,
     step: request === undefined ? null : request.stepMs / 1000,
-    started: rfc3339(startedAtMs),
-    stage: stats.stage,
-    pieces: { done: stats.pieces, wanted: stats.piecesWanted },
-    series: stats.fetchedSeries,
-    chunk_bytes: stats.fetchedChunkBytes,
-    client_address: clientAddress,
-    user_agent: userAgent,
+    started: rfc3339(query.startedAtMs),
+    stage,
+    pieces: { done: query.pieces, wanted: query.piecesWanted },
+    series: query.fetchedSeries,
+    chunk_bytes: query.fetchedChunkBytes,
+    ...callerFields(query.caller),
   };
 }
 
-interface ActivePageData {
+interface ActivePageData extends RunningQueries {
   readonly frame: PageFrame;
-  readonly guard: FormGuard;
-  readonly queries: readonly ActiveQuery[];
+  readonly isCluster: boolean;
   readonly nowMs: number;
   readonly parameters: URLSearchParams;
 }
 
 function activePage(data: ActivePageData): Html {
-  const { frame, queries, parameters } = data;
+  const { frame, queries, warnings, parameters } = data;
   const head = html`<h1>Queries</h1>
-${queriesTabs(frame.pathPrefix, ACTIVE_PATH)}`;
+${queriesTabs(frame.pathPrefix, ACTIVE_PATH)}${warningSections(warnings)}`;
   if (queries.length === 0) {
-    return html`${head}<section data-key="none">No query is in flight in this process.</section>`;
+    return html`${head}<section data-key="none">No query is in flight${warnings.length > 0 ? " on the other members" : ""}.</section>`;
   }
   const table = sortedTable(queries, {
     columns: columnsOf(data),
@@ -117,25 +89,27 @@ ${queriesTabs(frame.pathPrefix, ACTIVE_PATH)}`;
     rowsMax: ROWS_MAX,
     parameters,
   });
+  const cut =
+    queries.length > ROWS_MAX ? ` ${ROWS_MAX} of ${formatCount(queries.length)} are shown.` : "";
   return html`${head}<section data-key="table">${table}</section>
-<p class="soft" data-key="more">Queries of this process only, oldest first. For JSON, request this URL with <code>Accept: application/json</code>.</p>`;
+<p class="soft" data-key="more">${data.isCluster ? "Of all members, oldest" : "Oldest"} first.${cut} For JSON, request this URL with <code>Accept: application/json</code>.</p>`;
 }
 
-function columnsOf({ frame, guard, nowMs }: ActivePageData): Column<ActiveQuery>[] {
+function columnsOf({ frame, isCluster, nowMs }: ActivePageData): Column<OnNode<RunningQuery>>[] {
   return [
     {
       key: "query",
       title: "Query",
-      cell: ({ call: { tenant, request } }) =>
+      cell: ({ request, ...query }) =>
         request === undefined
           ? html`<span class="soft">not read yet</span>`
-          : queryLink(frame.pathPrefix, { tenant, request, isShortened: false }),
+          : queryLink(frame, { ...query, request }),
     },
     {
       key: "tenant",
       title: "Tenant",
-      sortBy: ({ call }) => call.tenant,
-      cell: ({ call }) => call.tenant,
+      sortBy: ({ tenant }) => tenant,
+      cell: ({ tenant }) => tenant,
     },
     {
       key: "age",
@@ -149,56 +123,44 @@ function columnsOf({ frame, guard, nowMs }: ActivePageData): Column<ActiveQuery>
       key: "range",
       title: "About",
       isDetail: true,
-      sortBy: ({ call: { request } }) => (request ? request.endMs - request.startMs : 0),
-      cell: ({ call: { request } }) => (request === undefined ? "" : rangeText(request)),
+      sortBy: ({ request }) => (request ? request.endMs - request.startMs : 0),
+      cell: ({ request }) => (request === undefined ? "" : rangeText(request)),
     },
-    {
-      key: "stage",
-      title: "Stage",
-      isDetail: true,
-      sortBy: ({ call }) => stageText(call.stats),
-      cell: ({ call }) => stageText(call.stats),
-    },
+    { key: "stage", title: "Stage", isDetail: true, sortBy: stageText, cell: stageText },
     {
       key: "series",
       title: "Series read",
       isNumber: true,
       isDetail: true,
-      sortBy: ({ call }) => call.stats.fetchedSeries,
-      cell: ({ call }) => formatCount(call.stats.fetchedSeries),
+      sortBy: ({ fetchedSeries }) => fetchedSeries,
+      cell: ({ fetchedSeries }) => formatCount(fetchedSeries),
     },
     {
       key: "bytes",
       title: "Read",
       isNumber: true,
       isDetail: true,
-      sortBy: ({ call }) => call.stats.fetchedChunkBytes,
-      cell: ({ call }) => formatBytes(call.stats.fetchedChunkBytes),
+      sortBy: ({ fetchedChunkBytes }) => fetchedChunkBytes,
+      cell: ({ fetchedChunkBytes }) => formatBytes(fetchedChunkBytes),
     },
-    {
-      key: "client",
-      title: "Client",
-      isDetail: true,
-      sortBy: ({ clientAddress }) => clientAddress,
-      cell: ({ clientAddress, userAgent }) =>
-        html`<span title="${userAgent}">${clientAddress}</span>`,
-    },
+    callerColumn("Client", ({ caller }) => caller),
+    ...(isCluster ? [NODE_COLUMN] : []),
     {
       key: "kill",
       title: "",
       cell: ({ id }) =>
-        html`<form method="post" action="${frame.pathPrefix}${ACTIVE_PATH}"><input type="hidden" name="kill" value="${id}"><input type="hidden" name="${TOKEN_FIELD}" value="${guard.tokenFor("kill", id)}"><button type="submit" title="The client gets an error saying that an operator killed the query">Kill</button></form>`,
+        html`<form method="post" action="${frame.pathPrefix}${ACTIVE_PATH}"><input type="hidden" name="kill" value="${id}"><button type="submit" title="The client gets an error saying that the query was canceled">Kill</button></form>`,
     },
   ];
 }
 
-const STAGES = {
+const STAGES: Readonly<Record<string, string>> = {
   "query queue": "queued",
   "query execution": "fetching",
   "expression evaluation": "evaluating",
-} as const;
+};
 
-function stageText({ stage, pieces, piecesWanted }: QueryStats): string {
-  if (piecesWanted === 0) return STAGES[stage];
+function stageText({ stage, pieces, piecesWanted }: RunningQuery): string {
+  if (piecesWanted === 0) return STAGES[stage] ?? stage;
   return `${pieces} of ${piecesWanted} split queries`;
 }

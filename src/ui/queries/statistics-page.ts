@@ -1,6 +1,12 @@
-/** What queries have cost, as far back as this process remembers: by text, by tenant, and one by one. */
+/** What queries have cost, as far back as the members remember: by text, by tenant, and one by one. */
 
-import type { KnownQuery, QueryCost, QueryShape } from "../../api/query-history.ts";
+import { callerFields } from "../../api/query-caller.ts";
+import {
+  type KnownQuery,
+  QUERY_HISTORY_DEFAULTS,
+  type QueryCost,
+  type QueryShape,
+} from "../../api/query-history.ts";
 import { wantsJson } from "../../http/accept.ts";
 import { requestParameters } from "../../http/parameters.ts";
 import {
@@ -17,34 +23,44 @@ import { type Html, html } from "../html.ts";
 import { type PageFrame, sendPage } from "../layout.ts";
 import type { PageHandler } from "../page-handler.ts";
 import { type Column, sortedTable } from "../sorted-table.ts";
-import { visibleTenants } from "../visible-tenants.ts";
-import type { QueriesPagesSource } from "./queries-source.ts";
-import { blockingRule, queryLink, rangeText, type ShownQuery } from "./query-texts.ts";
+import type { FinishedQueries, OnNode, QueriesPagesSource } from "./queries-source.ts";
+import {
+  blockingRule,
+  callerColumn,
+  NODE_COLUMN,
+  queryLink,
+  rangeText,
+  type ShownQuery,
+  warningSections,
+} from "./query-texts.ts";
 import { queriesTabs, STATISTICS_PATH } from "./tabs.ts";
+import { viewerOf } from "./viewer.ts";
 
 /** Of each table; the JSON has all. */
 const ROWS_MAX = 100;
 
 export function statisticsHandler(frame: PageFrame, source: QueriesPagesSource): PageHandler {
-  return (request, reply) => {
+  return async (request, reply) => {
     const parameters = requestParameters(request);
-    const tenant = parameters.get("tenant");
-    const isVisible = visibleTenants(request);
-    const isAsked = (query: { readonly tenant: string }): boolean =>
-      isVisible(query.tenant) && (tenant === null || query.tenant === tenant);
-    const shapes = source.history.shapes().filter(({ last }) => isAsked(last));
-    const recent = source.history.recent().filter(isAsked);
+    const finished = await source.finished({
+      ...viewerOf(request),
+      tenant: parameters.get("tenant") ?? undefined,
+      recentMax: QUERY_HISTORY_DEFAULTS.recentMax,
+    });
     const nowMs = source.nowMs();
     if (wantsJson(request)) {
       return reply.send({
         now: rfc3339(nowMs),
-        queries: shapes.map(shapeJson),
-        recent: recent.map(finishedJson),
+        queries: finished.shapes.map(shapeJson),
+        recent: finished.recent.map(finishedJson),
+        warnings: finished.warnings,
       });
     }
+    const { isCluster } = source;
+    const isOperator = request.seesAll;
     return sendPage(reply, frame, {
       title: "Query statistics",
-      body: statisticsPage({ frame, shapes, recent, nowMs, parameters }),
+      body: statisticsPage({ ...finished, frame, isCluster, isOperator, nowMs, parameters }),
       isLive: true,
       isWide: true,
     });
@@ -62,10 +78,11 @@ function shapeJson(shape: QueryShape): object {
     slowest_ms: slowestMs,
     ...costJson(shape),
     last: rfc3339(last.endedAtMs),
+    ...callerFields(last.caller),
   };
 }
 
-function finishedJson(query: KnownQuery): object {
+function finishedJson(query: OnNode<KnownQuery>): object {
   const { tenant, request, endedAtMs, error } = query;
   return {
     tenant,
@@ -76,6 +93,8 @@ function finishedJson(query: KnownQuery): object {
     ended: rfc3339(endedAtMs),
     ...costJson(query),
     error: error ?? null,
+    node: query.node,
+    ...callerFields(query.caller),
   };
 }
 
@@ -90,10 +109,11 @@ function costJson(cost: QueryCost): object {
   };
 }
 
-interface StatisticsPageData {
+interface StatisticsPageData extends FinishedQueries {
   readonly frame: PageFrame;
-  readonly shapes: readonly QueryShape[];
-  readonly recent: readonly KnownQuery[];
+  readonly isCluster: boolean;
+  /** Only an operator can block a query. */
+  readonly isOperator: boolean;
   readonly nowMs: number;
   readonly parameters: URLSearchParams;
 }
@@ -102,10 +122,10 @@ function statisticsPage(data: StatisticsPageData): Html {
   const { frame, shapes, recent, parameters } = data;
   const tenant = parameters.get("tenant");
   const head = html`<h1>Queries</h1>
-${queriesTabs(frame.pathPrefix, STATISTICS_PATH)}
+${queriesTabs(frame.pathPrefix, STATISTICS_PATH)}${warningSections(data.warnings)}
 ${tenant === null ? undefined : html`<p data-key="tenant">Tenant <b>${tenant}</b>. <a href="?" data-stay>All tenants</a></p>`}`;
   if (shapes.length === 0) {
-    return html`${head}<section data-key="none">This process has not served any queries yet.</section>`;
+    return html`${head}<section data-key="none">No finished query is on record.</section>`;
   }
   const tenants = tenantCosts(shapes);
   const byCpu = [...shapes].sort((left, right) => right.cpuMs - left.cpuMs);
@@ -133,7 +153,7 @@ ${
     rowsMax: ROWS_MAX,
     parameters,
   })}</section>
-<p class="soft" data-key="more">This process only: the last ${formatNumberOf(recent.length, "query", "queries")}, and totals for ${formatNumberOf(shapes.length, "expression", "expressions")}. At most ${ROWS_MAX} rows are shown; request this URL with <code>Accept: application/json</code> for all.</p>`;
+<p class="soft" data-key="more">${data.isCluster ? "Of all members since their start: the" : "The"} last ${formatNumberOf(recent.length, "query", "queries")}, and totals for ${formatNumberOf(shapes.length, "expression", "expressions")}. At most ${ROWS_MAX} rows are shown; request this URL with <code>Accept: application/json</code> for all.</p>`;
 }
 
 interface TenantCost extends Sums {
@@ -161,12 +181,13 @@ function tenantCosts(shapes: readonly QueryShape[]): TenantCost[] {
     .sort((left, right) => right.cpuMs - left.cpuMs);
 }
 
-function shapeColumns({ frame, nowMs }: StatisticsPageData): Column<QueryShape>[] {
+function shapeColumns({ frame, isOperator, nowMs }: StatisticsPageData): Column<QueryShape>[] {
   return [
     {
       key: "query",
       title: "Query",
-      cell: ({ last }) => html`${queryLink(frame.pathPrefix, last)}${blockingHelp(last)}`,
+      cell: ({ last }) =>
+        html`${queryLink(frame, last)}${isOperator ? blockingHelp(last) : undefined}`,
     },
     tenantColumn(({ last }) => last.tenant),
     ...sumColumns<QueryShape>(),
@@ -185,6 +206,7 @@ function shapeColumns({ frame, nowMs }: StatisticsPageData): Column<QueryShape>[
       sortBy: ({ last }) => last.endedAtMs,
       cell: ({ last }) => agoText(last.endedAtMs, nowMs),
     },
+    callerColumn("Last client", ({ last }) => last.caller),
   ];
 }
 
@@ -274,12 +296,16 @@ function tenantColumn<Row>(tenantOf: (row: Row) => string): Column<Row> {
   };
 }
 
-function recentColumns({ frame, nowMs }: StatisticsPageData): Column<KnownQuery>[] {
+function recentColumns({
+  frame,
+  isCluster,
+  nowMs,
+}: StatisticsPageData): Column<OnNode<KnownQuery>>[] {
   return [
     {
       key: "query",
       title: "Query",
-      cell: (query) => queryLink(frame.pathPrefix, query),
+      cell: (query) => queryLink(frame, query),
     },
     tenantColumn(({ tenant }) => tenant),
     {
@@ -304,6 +330,8 @@ function recentColumns({ frame, nowMs }: StatisticsPageData): Column<KnownQuery>
       sortBy: ({ wallMs }) => wallMs,
       cell: ({ wallMs }) => formatElapsed(wallMs),
     },
+    callerColumn("Client", ({ caller }) => caller),
+    ...(isCluster ? [NODE_COLUMN] : []),
     {
       key: "outcome",
       title: "Outcome",
