@@ -8,6 +8,7 @@ import { clusterSources, formKey } from "../status/cluster-sources.ts";
 import { NodeHealth } from "../status/node-health.ts";
 import { QueryMembers } from "../status/query-members.ts";
 import { registerRuntimeInfo } from "../status/runtime-info.ts";
+import { seriesDeletionsSource } from "../status/series-deletions.ts";
 import { TenantUsage } from "../status/tenant-usage.ts";
 import { BUILD } from "../sys/build.ts";
 import { registerPages } from "../ui/pages.ts";
@@ -80,6 +81,7 @@ export const pagesModule = module(
         }),
         health,
         usage,
+        seriesDeletions: seriesDeletionsSource(context, parts),
         cluster: clusterSources(context, parts),
         blocks: blocksSources(context.machine.clock, parts),
         rules: parts.rulers && {

@@ -15,6 +15,7 @@ import { ownQueries } from "./own-queries.ts";
 
 const ROLES = new Set(["all", "querier", "query-frontend"]);
 const DOWN = "down or unreachable";
+const STARTING = { node: "other members", queries: "this process has not joined them yet" };
 
 type Parts = Pick<ClusterParts, "cluster" | "rings" | "rpc">;
 
@@ -50,9 +51,7 @@ export class QueryMembers {
     const node = ingesterId(this.#context) ?? name;
     const own = this.#own === undefined ? [] : [{ node, queries: this.#own }];
     if (gossip === undefined) return own;
-    if (this.#parts.rpc.address === undefined) {
-      return [...own, { node: "other members", queries: "this process is starting" }];
-    }
+    if (this.#parts.rpc.address === undefined) return [...own, STARTING];
     const processes = gossip.members.filter((one) => one.name !== name && one.status !== "left");
     this.#pool.retain(new Set(processes.map((one) => one.name)));
     const known = [...own, ...processes.flatMap((one) => this.#memberOf(one) ?? [])];
@@ -60,6 +59,7 @@ export class QueryMembers {
     const running = known.filter(({ queries }) => queries !== DOWN);
     const down = new Set([...known.map((one) => one.node), ...this.#downInRing()]);
     for (const one of running) down.delete(one.node);
+    if (!this.#parts.cluster.isSynced) running.push(STARTING);
     return [...running, ...[...down].map((id) => ({ node: id, queries: DOWN }))];
   }
 

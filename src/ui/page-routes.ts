@@ -15,6 +15,7 @@ import { MEMBERLIST_PATH } from "./paths.ts";
 import type { QueriesPagesSource } from "./queries/queries-source.ts";
 import { ACTIVE_PATH, STATISTICS_PATH } from "./queries/tabs.ts";
 import { ringPaths } from "./ring/ring-source.ts";
+import type { SeriesDeletionsSource } from "./tenants/series-deletions.ts";
 
 type PageCode = typeof import("./page-code.ts");
 
@@ -85,6 +86,7 @@ export function registerBlocksPages(
   app: FastifyInstance,
   frame: PageFrame,
   { blocks, storeGateway, compactor }: BlocksPagesSources,
+  seriesDeletions: SeriesDeletionsSource | undefined,
 ): void {
   if (storeGateway !== undefined) {
     const sources = { blocks, storeGateway, hasCompactor: compactor !== undefined };
@@ -93,7 +95,8 @@ export function registerBlocksPages(
     page(app, blocksPath(":tenant"), (code) => handlers(code).tenantBlocks);
   }
   if (compactor !== undefined) {
-    const handlers = (code: PageCode) => code.compactorHandlers(frame, { blocks, compactor });
+    const handlers = (code: PageCode) =>
+      code.compactorHandlers(frame, { blocks, compactor, seriesDeletions });
     page(app, COMPACTOR_TENANTS_PATH, (code) => handlers(code).tenants);
     page(app, plannedJobsPath(":tenant"), (code) => handlers(code).plannedJobs);
   }

@@ -32,6 +32,7 @@ import type { RetentionView } from "./retention.ts";
 import { ringPaths } from "./ring/ring-source.ts";
 import { RULES_PATH, type RulesPageSource } from "./rules/rules-source.ts";
 import { servicesPage } from "./services-page.ts";
+import type { SeriesDeletionsSource } from "./tenants/series-deletions.ts";
 import type {
   BuildView,
   HealthSource,
@@ -74,6 +75,7 @@ export interface PagesSources extends ConfigurationSources {
   readonly health?: HealthSource;
   /** Absent: the tenants page shows no limits. */
   readonly usage?: UsageSource;
+  readonly seriesDeletions?: SeriesDeletionsSource;
   /** The parts of a cluster that this process has. */
   readonly cluster?: ClusterSources;
   /** Absent: this process neither serves nor compacts blocks. */
@@ -123,7 +125,8 @@ export function registerPages(
     const config = { ...TEAM.config, policy: "filters" } as const;
     app.get(CARDINALITY_PATH, { config, onRequest: cardinality.gate }, handler);
   }
-  if (sources.blocks !== undefined) registerBlocksPages(app, frame, sources.blocks);
+  if (sources.blocks !== undefined)
+    registerBlocksPages(app, frame, sources.blocks, sources.seriesDeletions);
 
   const { targets = ["all"] } = sources;
   const isAlso = (target: string): boolean => targets.includes("all") || targets.includes(target);

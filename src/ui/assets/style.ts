@@ -39,6 +39,10 @@ section { background: var(--card); border: 1px solid var(--line); border-radius:
 .good { color: var(--good); } .bad { color: var(--bad); } .warn { color: var(--warn); }
 .notice { border-left: 4px solid var(--warn); }
 .error { white-space: pre-wrap; overflow-wrap: anywhere; }
+.request { display: grid; grid-template-columns: auto minmax(0, 1fr); gap: .3rem 1rem; margin: 0; overflow-wrap: anywhere; }
+.request + .request { margin-top: .8rem; padding-top: .8rem; border-top: 1px solid var(--line); }
+.request dt { color: var(--soft); overflow-wrap: normal; }
+.request :is(dd, pre) { margin: 0; }
 ul { margin: 0; padding-left: 1.1rem; }
 pre { margin: .4rem 0 0; padding: .75rem .9rem; overflow-x: auto; border-radius: .5rem;
   background: var(--back); border: 1px solid var(--line);

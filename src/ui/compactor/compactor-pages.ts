@@ -4,6 +4,7 @@ import { blocksHandler } from "../blocks/blocks-routes.ts";
 import type { BlocksSource } from "../blocks/blocks-source.ts";
 import type { PageFrame } from "../layout.ts";
 import type { PageHandler } from "../page-handler.ts";
+import type { SeriesDeletionsSource } from "../tenants/series-deletions.ts";
 import { compactorJson, compactorPage } from "./compactor-page.ts";
 import type { CompactorPageSource } from "./compactor-source.ts";
 import { plannedJobsJson, plannedJobsPage } from "./planned-jobs-page.ts";
@@ -11,11 +12,12 @@ import { plannedJobsJson, plannedJobsPage } from "./planned-jobs-page.ts";
 export interface CompactorPagesSources {
   readonly blocks: BlocksSource;
   readonly compactor: CompactorPageSource;
+  readonly seriesDeletions: SeriesDeletionsSource | undefined;
 }
 
 export function compactorHandlers(
   frame: PageFrame,
-  { blocks, compactor }: CompactorPagesSources,
+  { blocks, compactor, seriesDeletions }: CompactorPagesSources,
 ): Record<"tenants" | "plannedJobs", PageHandler> {
   return {
     tenants: blocksHandler(frame, {
@@ -37,14 +39,16 @@ export function compactorHandlers(
     plannedJobs: blocksHandler(frame, {
       title: "Planned jobs",
       load: async (tenant) => {
-        const [content, planned] = await Promise.all([
+        const [content, planned, requests] = await Promise.all([
           blocks.blocks(tenant),
           compactor.plannedJobs(tenant),
+          seriesDeletions?.(tenant),
         ]);
         const data = {
           ...planned,
           tenant,
           content,
+          requests,
           status: compactor.status(),
           nowMs: blocks.nowMs(),
         };

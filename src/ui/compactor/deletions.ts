@@ -137,7 +137,7 @@ export function pendingTable(
     html`<tr data-key="${ulid}"><td class="ulid">${ulid}</td><td class="long"><b>${reason}</b> <span class="soft">${evidence}</span></td><td class="number detail">${formatBytes(sizeBytes)}</td><td class="number" title="${heldBy ?? formatTime(dueAtMs)}">${heldBy === undefined ? dueText(dueAtMs, nowMs) : html`<span class="warn">paused</span>`}</td></tr>
 `;
   return html`<section id="pending" data-key="pending"><h2>Pending deletions</h2>
-<p>Until its time a block can be brought back: correct the retention rule, or run <code>muninn tool bucket restore ${tenant}</code>.</p><div class="scroll"><table>
+<p>Until its time a block can be brought back: correct the retention rule, or run <code>muninn tool bucket restore ${tenant}</code>. For deleted series, run the command of their request instead.</p><div class="scroll"><table>
 <thead><tr><th>Block</th><th>Reason</th><th class="number detail">Size</th><th class="number">Deleted</th></tr></thead>
 <tbody>${sorted.slice(0, ROWS_MAX).map(row)}</tbody></table></div>${more(pending.length)}</section>`;
 }

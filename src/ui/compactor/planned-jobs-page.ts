@@ -13,6 +13,11 @@ import {
   rfc3339,
 } from "../format.ts";
 import { type Html, html } from "../html.ts";
+import {
+  type SeriesDeletionsView,
+  seriesDeletionsJson,
+  seriesDeletionsSection,
+} from "../tenants/series-deletions.ts";
 import { untilText } from "./compactor-page.ts";
 import type { CompactorView, PlannedJob, PlannedJobs } from "./compactor-source.ts";
 import { pauseNotices, pendingJson, pendingTable } from "./deletions.ts";
@@ -24,6 +29,7 @@ const ROWS_MAX = 200;
 export interface PlannedJobsData extends PlannedJobs {
   readonly tenant: string;
   readonly content: TenantBlocks;
+  readonly requests: SeriesDeletionsView | undefined;
   readonly status: CompactorView;
   readonly nowMs: number;
 }
@@ -49,6 +55,7 @@ export function plannedJobsJson(data: PlannedJobsData): object {
     })),
     pending_deletions: pendingJson(data.pending),
     deletion_paused: data.pauseReasons,
+    ...seriesDeletionsJson(tenant, data.requests),
     split_jobs_count: count("split"),
     merge_jobs_count: count("merge"),
   };
@@ -62,8 +69,9 @@ export function plannedJobsPage(data: PlannedJobsData, parameters: URLSearchPara
     ...pauseNotices(data.pauseReasons.filter(({ reason }) => reason !== "block")),
     ...blockNotices(content, nowMs),
   ];
+  const requests = seriesDeletionsSection(tenant, data.requests);
   if (content.blocks.length === 0) {
-    return html`${title}${notices}<section data-key="none">This tenant has no blocks in the bucket, so there is nothing to compact.</section>`;
+    return html`${title}${notices}${requests}<section data-key="none">This tenant has no blocks in the bucket, so there is nothing to compact.</section>`;
   }
   const states = jobStates(tenant, jobs, status);
   const sizes = new Map(content.blocks.map((block) => [block.meta.ulid, sizeOf(block) ?? 0]));
@@ -76,7 +84,7 @@ export function plannedJobsPage(data: PlannedJobsData, parameters: URLSearchPara
     lanes: jobs.length === 0 ? [] : [jobLane(jobs, states)],
   });
   const { hrefOf, shown } = view;
-  return html`${title}${notices}
+  return html`${title}${notices}${requests}
 ${jobs.length === 0 ? nothingToDo() : figures(jobs, { blockCount: content.blocks.length, bytesOf })}
 ${view.timeLine}
 ${view.panel}

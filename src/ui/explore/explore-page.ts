@@ -48,7 +48,7 @@ const VIEWS = [
 export function explorePage(data: ExplorePageData): Html {
   const { pathPrefix, prometheusPrefix, multitenancyEnabled, tenantPaths, ownTenants } = data;
   return html`<h1 class="unseen">Explore</h1>
-<noscript><section class="notice">This page needs JavaScript. <a href="${pathPrefix}/status">Status</a> and the other pages work without it.</section></noscript>
+<noscript><section class="notice">This page needs JavaScript. The other pages work without it.</section></noscript>
 <form id="explore" class="card" data-root="${pathPrefix}/" data-api="${prometheusPrefix}" data-tenants="${tenantPaths.join(" ")}" data-own-tenants="${ownTenants.join(" ")}"${multitenancyEnabled ? html` data-first-tenant="${EXAMPLE_TENANT}"` : undefined}>
 <div class="ask"><div id="query-rows"></div><button type="button" id="run" class="primary">Run</button></div>
 <ul id="metric-help" aria-label="Metric help"></ul>

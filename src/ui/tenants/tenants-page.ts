@@ -1,6 +1,7 @@
 /** Tenants: their usage against their limits, what was rejected, and their heads in this process. */
 
 import type { FastifyRequest } from "fastify";
+import { stringify } from "yaml";
 import { wantsJson } from "../../http/accept.ts";
 import { requestParameters } from "../../http/parameters.ts";
 import { formatBytes, formatCount, formatRate, formatShare, formatTime } from "../format.ts";
@@ -23,6 +24,11 @@ import {
   rejectionsSection,
   tenantLink,
 } from "./rejections-table.ts";
+import {
+  type SeriesDeletionsSource,
+  seriesDeletionsJson,
+  seriesDeletionsSection,
+} from "./series-deletions.ts";
 
 /** Of each table. Its order is applied first, so every tenant can be brought to the top. */
 const ROWS_MAX = 200;
@@ -33,6 +39,7 @@ export interface TenantsSources {
   userLimits(tenant: string): Readonly<Record<string, unknown>>;
   readonly health?: HealthSource | undefined;
   readonly usage?: UsageSource | undefined;
+  readonly seriesDeletions?: SeriesDeletionsSource | undefined;
   readonly isCluster: boolean;
   readonly cardinalityPath: string | undefined;
 }
@@ -40,6 +47,7 @@ export interface TenantsSources {
 export function tenantsHandler(frame: PageFrame, sources: TenantsSources): PageHandler {
   return async (request, reply) => {
     const { health } = sources;
+    const tenant = chosenTenant(request);
     if (wantsJson(request)) {
       const rejected = await visibleRejections(sources, request);
       const own = rejected && {
@@ -47,9 +55,12 @@ export function tenantsHandler(frame: PageFrame, sources: TenantsSources): PageH
         rejections: rejected.rejections.map(rejectionJson),
         warnings: rejected.warnings,
       };
-      return reply.send({ tenants: await visibleHeads(sources, request), ...own });
+      const deletions =
+        tenant === undefined
+          ? undefined
+          : seriesDeletionsJson(tenant, await sources.seriesDeletions?.(tenant));
+      return reply.send({ tenants: await visibleHeads(sources, request), ...own, ...deletions });
     }
-    const tenant = chosenTenant(request);
     const body = await (tenant === undefined
       ? allTenants(sources, request)
       : oneTenant(sources, tenant, request));
@@ -104,10 +115,11 @@ async function oneTenant(
   tenant: string,
   request: FastifyRequest,
 ): Promise<Html> {
-  const [usage, details = [], rejected] = await Promise.all([
+  const [usage, details = [], rejected, deletions] = await Promise.all([
     sources.usage?.cluster(),
     sources.usage?.details(tenant),
     sources.health?.clusterRejections(tenant),
+    sources.seriesDeletions?.(tenant),
   ]);
   const own = usage?.of(tenant);
   const rows = own && [
@@ -120,11 +132,19 @@ async function oneTenant(
   return html`<h1>Tenant ${tenant}</h1>${hasSeveralTenants(request) ? back : undefined}
 ${warnings(usage)}
 ${rejections(sources, rejected)}
+${seriesDeletionsSection(tenant, deletions)}
 <section data-key="usage"><h2>Usage and limits</h2><p class="soft">Across all ingesters unless a row says otherwise. An operator changes a limit under <code>overrides</code> in the runtime configuration, or for all tenants under <code>limits</code>.</p>
 <div class="scroll"><table><thead><tr><th>What</th><th>Usage</th><th>Limit</th></tr></thead><tbody>
 ${rows?.map((row) => html`<tr><td class="long">${row.title}</td><td>${meter(row)}</td><td><code>${row.setting}</code></td></tr>`)}
 </tbody></table></div><p>${cardinalityLink(sources.cardinalityPath, tenant)}</p></section>
+${limitsSection(sources, tenant)}
 ${headsSection(sources, heads, requestParameters(request))}`;
+}
+
+/** What `/api/v1/user_limits` returns. */
+function limitsSection(sources: TenantsSources, tenant: string): Html {
+  const { limits_without_effect: _inert, ...limits } = sources.userLimits(tenant);
+  return html`<section data-key="limits"><details><summary>All limits in force</summary><pre class="wrapped">${stringify(limits)}</pre></details></section>`;
 }
 
 function warnings(usage: ClusterUsage | undefined): Html[] | undefined {
