@@ -95,6 +95,19 @@ test("Grafana's data source, the cardinality commands and the search for slow qu
   const ranked: { query: string; cached_steps: number }[] = JSON.parse(await run(ranking, url));
   assert.equal(ranked.find(({ query }) => query === slow)?.cached_steps, 0);
 
+  const [list, kill = ""] = blocksOf("query/speed.md", "Stop a slow query");
+  const endless = encodeURIComponent(
+    "max_over_time(quantile_over_time(0.5, vector(time())[1d:1s])[1d:1s])",
+  );
+  const stopped = muninn.request(`/prometheus/api/v1/query?query=${endless}`, { tenant: TENANT });
+  const id = await pollUntil(
+    "the query",
+    WAIT_MS,
+    async () => /^(\w{26})\tteam-a\t/.exec(await run(list, url))?.[1],
+  );
+  assert.deepEqual(JSON.parse(await run(kill.replace(/(?<=kill=)\w+/, id), url)), { killed: id });
+  assert.equal((await stopped).status, 422);
+
   const [metrics, labels] = blocksOf("query/cardinality.md", "Which metrics make the most series?");
   assert.match(await run(metrics, url), /^3 http_requests_total\n/);
   assert.match(await run(labels, url), /^3 path\n/);

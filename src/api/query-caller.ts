@@ -1,12 +1,14 @@
 /** Who sent a query, as the pages about queries and the log name them. */
 import { Buffer } from "node:buffer";
+import { hash } from "node:crypto";
 import { unescape } from "node:querystring";
 import type { FastifyRequest } from "fastify";
+import { type LabelPolicy, policyKey } from "../model/label-policy.ts";
 import type { QueryCaller } from "../rpc/calls/queries.ts";
 
 const HEADER_MAX_CHARACTERS = 200;
 
-export function callerOf({ ip, headers, caller }: FastifyRequest): QueryCaller {
+export function callerOf({ ip, headers, caller, policy }: FastifyRequest): QueryCaller {
   const text = (name: string): string =>
     shortened(headers[name]?.toString() ?? "", HEADER_MAX_CHARACTERS);
   // Grafana percent-encodes what is not ASCII.
@@ -21,8 +23,13 @@ export function callerOf({ ip, headers, caller }: FastifyRequest): QueryCaller {
     dashboardTitle: title("x-dashboard-title"),
     panelId: text("x-panel-id"),
     panelTitle: title("x-panel-title"),
-    policies: [],
+    // The first entry, a credential's or gateway's, permits at least what the whole policy does.
+    policies: policy === undefined ? [] : [policyDigest(policy.slice(0, 1)), policyDigest(policy)],
   };
+}
+
+export function policyDigest(policy: LabelPolicy): string {
+  return hash("sha256", policyKey(policy), "base64url");
 }
 
 /** The names in JSON and in the log. */

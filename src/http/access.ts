@@ -55,6 +55,8 @@ declare module "fastify" {
 /** Route options for the common cases: `app.get(path, OPERATOR, handler)`. */
 export const OPERATOR = { config: { access: "operator" } } as const;
 export const TEAM = { config: { access: "team" } } as const;
+/** For a page that also keeps to `request.policy`. */
+export const RESTRICTED_TEAM = { config: { access: "team", policy: "filters" } } as const;
 export const PUBLIC = { config: { access: "public" } } as const;
 
 export function changesState(request: FastifyRequest): boolean {

@@ -41,11 +41,15 @@ export function enforceLabelPolicies(app: FastifyInstance): void {
     if (access === "write" || access === "public" || request.is404) return done();
     const policy = policyOf(request);
     if (policy.length === 0) return done();
-    if (use === undefined) return done(cannotFilter(request));
     request.policy = policy;
     request.seesAll = false;
-    done();
+    done(use === undefined ? cannotFilter(request) : undefined);
   });
+}
+
+/** Also for a request that was refused before its policy was read. */
+export function isRestricted({ policy, caller, headers }: FastifyRequest): boolean {
+  return (policy ?? caller?.selectors ?? headers[HEADER.toLowerCase()]) !== undefined;
 }
 
 /** Each source is an entry of its own, so a client's form cannot widen what a gateway has put into the URL. */

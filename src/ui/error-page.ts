@@ -1,17 +1,23 @@
 /** What a browser shows when any page fails: the message, the request as a form to correct, and a way back. */
-import { STATUS_CODES } from "node:http";
 import type { FastifyRequest } from "fastify";
 import type { ErrorPage } from "../http/error-body.ts";
+import { isRestricted } from "../http/label-policy.ts";
 import { pathOf } from "../http/parameters.ts";
 import { type Html, html } from "./html.ts";
 import { homePath, type PageFrame, pageText } from "./layout.ts";
 
 const FIELDS_MAX = 12;
+const TITLES: Readonly<Record<number, string>> = {
+  401: "Not signed in",
+  403: "Not allowed",
+  404: "Not found",
+  503: "Not available now",
+};
 
 export function errorPage(frame: PageFrame): ErrorPage {
   return ({ status, message }, reply) => {
     const { request } = reply;
-    const title = STATUS_CODES[status] ?? `Error ${status}`;
+    const title = TITLES[status] ?? (status < 500 ? "That did not work" : "The server failed");
     const path = pathOf(request.url);
     const fields = [...new URLSearchParams(request.url.slice(path.length))];
     const isOpen = mayReopen(request, status);
@@ -28,9 +34,11 @@ ${isOpen && request.method === "GET" ? form(fields) : undefined}
 }
 
 /** Never where a GET changes something: a refused link from another site must not become a button of ours. */
-function mayReopen({ routeOptions, server, seesAll }: FastifyRequest, status: number): boolean {
+function mayReopen(request: FastifyRequest, status: number): boolean {
+  const { routeOptions, server, seesAll } = request;
   const { url, config } = routeOptions;
   if (url === undefined || config.changesStateOnGet !== undefined || status === 401) return false;
+  if (isRestricted(request) && config.policy === undefined) return false;
   return (seesAll || config.access !== "operator") && server.hasRoute({ method: "GET", url });
 }
 

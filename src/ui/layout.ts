@@ -1,6 +1,7 @@
 /** The frame of every page, and how a page is sent. */
 
 import type { FastifyReply, FastifyRequest } from "fastify";
+import { isRestricted } from "../http/label-policy.ts";
 import { type Html, html } from "./html.ts";
 import { withRelativeLinks } from "./links.ts";
 import { CARDINALITY_PATH, TENANTS_PATH } from "./paths.ts";
@@ -109,11 +110,12 @@ function navigation(frame: PageFrame, request: FastifyRequest): Html[] {
   const { pathPrefix, ringPath, blocksPath, hasQueries, hasRules, hasCardinality } = frame;
   const { seesAll, caller } = request;
   const isTeam = seesAll || (caller?.scopes.has("read") ?? true);
+  const isWholeTeam = isTeam && !isRestricted(request);
   const tenantsText = hasSeveralTenants(request) ? "Tenants" : "Tenant";
   const links: readonly (readonly [string | undefined, string, isShown: boolean | undefined])[] = [
     ["/", "Explore", isTeam && frame.hasExplore],
     [ACTIVE_PATH, "Queries", isTeam && hasQueries],
-    [RULES_PATH, "Rules", isTeam && hasRules],
+    [RULES_PATH, "Rules", isWholeTeam && hasRules],
     [CARDINALITY_PATH, "Cardinality", isTeam && hasCardinality],
     ["/status", "Status", seesAll],
     [ringPath, "Ring", seesAll],

@@ -1,6 +1,6 @@
 /** The routes of the pages. Their code is loaded when the first one is opened. */
 import type { FastifyInstance } from "fastify";
-import { OPERATOR, TEAM } from "../http/access.ts";
+import { OPERATOR, RESTRICTED_TEAM } from "../http/access.ts";
 import {
   blocksPath,
   COMPACTOR_TENANTS_PATH,
@@ -19,7 +19,7 @@ import type { SeriesDeletionsSource } from "./tenants/series-deletions.ts";
 
 type PageCode = typeof import("./page-code.ts");
 
-type RouteAccess = typeof OPERATOR | typeof TEAM;
+type RouteAccess = typeof OPERATOR | typeof RESTRICTED_TEAM;
 
 const FORM_BYTES_MAX = 64 * 1024;
 
@@ -78,8 +78,8 @@ export function registerQueriesPages(
   frame: PageFrame,
   source: QueriesPagesSource,
 ): void {
-  form(app, ACTIVE_PATH, (code) => code.activeQueriesHandlers(frame, source), TEAM);
-  page(app, STATISTICS_PATH, (code) => code.statisticsHandler(frame, source), TEAM);
+  form(app, ACTIVE_PATH, (code) => code.activeQueriesHandlers(frame, source), RESTRICTED_TEAM);
+  page(app, STATISTICS_PATH, (code) => code.statisticsHandler(frame, source), RESTRICTED_TEAM);
 }
 
 export function registerBlocksPages(

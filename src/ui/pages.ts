@@ -6,7 +6,7 @@ import { must } from "../base/assert.ts";
 import type { Clock } from "../base/clock.ts";
 import { OpError } from "../base/errors.ts";
 import { wantsJson } from "../http/accept.ts";
-import { OPERATOR, PUBLIC, TEAM } from "../http/access.ts";
+import { OPERATOR, PUBLIC, RESTRICTED_TEAM, TEAM } from "../http/access.ts";
 import { requestParameters } from "../http/parameters.ts";
 import { registerAssets } from "./assets/routes.ts";
 import { type BlocksPagesSources, blocksLinks } from "./blocks-pages.ts";
@@ -122,8 +122,7 @@ export function registerPages(
   }
   if (cardinality !== undefined) {
     const handler = onFirstUse((code) => code.cardinalityHandler(frame, cardinality));
-    const config = { ...TEAM.config, policy: "filters" } as const;
-    app.get(CARDINALITY_PATH, { config, onRequest: cardinality.gate }, handler);
+    app.get(CARDINALITY_PATH, { ...RESTRICTED_TEAM, onRequest: cardinality.gate }, handler);
   }
   if (sources.blocks !== undefined)
     registerBlocksPages(app, frame, sources.blocks, sources.seriesDeletions);
@@ -139,7 +138,7 @@ export function registerPages(
   const cardinalityPath = cardinality && options.pathPrefix + CARDINALITY_PATH;
   const ofTenants = { ...sources, ...connection, isCluster, cardinalityPath };
   const tenants = onFirstUse((code) => code.tenantsHandler(frame, ofTenants));
-  app.get(TENANTS_PATH, TEAM, tenants);
+  app.get(TENANTS_PATH, RESTRICTED_TEAM, tenants);
   const status = onFirstUse((code) =>
     code.statusHandler(frame, async (request) => ({
       ...connection,

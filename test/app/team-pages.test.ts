@@ -13,6 +13,8 @@ import { member, newNetwork } from "./member-fixture.ts";
 const CREDENTIALS = credentialsFile([
   { name: "own", tenants: ["team-a"], scopes: ["read"] },
   { name: "private", tenants: ["team-b"], scopes: ["read"] },
+  { name: "shop", tenants: ["team-a"], scopes: ["read"], selectors: ['{job="shop"}'] },
+  { name: "bank", tenants: ["team-a"], scopes: ["read"], selectors: ['{job="bank"}'] },
   { name: "ops", tenants: ["*"], scopes: ["read", "write", "rules", "admin"] },
 ]);
 const HTML = { accept: "text/html" };
@@ -147,6 +149,39 @@ test("a team lists and cancels its queries on any member, and no others [slow]",
   });
 });
 
+test("a team with a label policy lists and cancels only the queries of that policy [slow]", async (t) => {
+  const { clock, whole, ask, kill, hang } = await startCluster(t);
+  const viaGateway = (job: string) => ({ "x-prom-label-policy": `team-a:{job="${job}"}` });
+  const all = [
+    await hang("shop", "a"),
+    await hang("shop", "b&extra_label=pod=1"),
+    await hang("bank", "a"),
+    await hang("own", "a"),
+    await hang("own", "c", viaGateway("shop")),
+    await hang("own", "d", viaGateway("bank")),
+  ];
+  const seen = async (url: string, name: string, headers = {}): Promise<string> => {
+    const { queries } = (await ask(whole, name, url, { ...headers, ...JSON_TYPE })).json();
+    return queries
+      .map(({ query, count = 1 }: { query: string; count?: number }) => query.repeat(count))
+      .sort()
+      .join("");
+  };
+  const expectEachItsOwn = async (url: string): Promise<void> => {
+    assert.equal(await seen(url, "shop"), "ab");
+    assert.equal(await seen(url, "bank"), "a");
+    assert.equal(await seen(url, "own", viaGateway("shop")), "c");
+    assert.equal(await seen(url, "own"), "aaabcd");
+  };
+  await expectEachItsOwn("/queries");
+  for (const [at, { id, response }] of all.entries()) {
+    assert.equal((await kill(whole, "shop", id)).statusCode, at < 2 ? 200 : 404);
+    await kill(whole, "own", id);
+    assert.equal((await during(clock, response)).statusCode, 422);
+  }
+  await expectEachItsOwn("/queries/statistics");
+});
+
 test("every link that a team is given opens, and shows nothing of another tenant [slow]", async (t) => {
   const { clock, whole, distributor, ask } = await startCluster(t);
   for (const [tenant, name] of [
@@ -199,6 +234,19 @@ test("every link that a team is given opens, and shows nothing of another tenant
     assert.ok(asOwn.includes(text), text);
   }
   assert.match(await crawl(distributor, "own"), /too-old.*own_asked/s);
+  await ask(whole, "shop", `${QUERY}shop_asked`);
+  const gateway = { "x-scope-orgid": "team-a" };
+  assert.match(
+    await crawl(whole, "ops", { ...gateway, "x-prom-label-policy": "team-a:{}" }),
+    /ingestion_rate/,
+  );
+  const asShop = await crawl(whole, "shop");
+  assert.match(asShop, /ingestion_rate.*shop_asked.*Cardinality of team-a/s);
+  assert.doesNotMatch(asShop, /own_|too-old/);
+  const rules = await ask(whole, "shop", "/ruler/rules?show=firing");
+  assert.equal(rules.statusCode, 403);
+  assert.match(rules.body, /role="alert">this path cannot be limited to some series/);
+  assert.doesNotMatch(rules.body, /ruler\/rules|<form/);
   for (const url of ["/ingester/tenants", "/ruler/rules", "/cardinality"]) {
     assert.equal((await ask(whole, "own", `${url}?tenant=team-b`)).statusCode, 403, url);
   }

@@ -14,7 +14,7 @@ export interface MemberQueries {
 const viewer = z.object({
   /** A query across several tenants needs them all. */
   tenants: z.array(z.string()).readonly().optional(),
-  /** The key of a label policy. */
+  /** The digest of a label policy. */
   policy: z.string().optional(),
 });
 
@@ -28,7 +28,7 @@ const caller = z.object({
   dashboardTitle: z.string(),
   panelId: z.string(),
   panelTitle: z.string(),
-  /** The keys of the label policies whose holders may see the query. */
+  /** The digests of the label policies whose holders may see the query. */
   policies: z.array(z.string()).readonly(),
 });
 

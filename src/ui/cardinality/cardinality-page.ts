@@ -79,7 +79,7 @@ export function cardinalityHandler(frame: PageFrame, source: CardinalitySource):
     }
     const shown = source.multitenancyEnabled ? (tenant ?? "") : undefined;
     const body = html`<div class="cardinality"><h1>Cardinality${shown && ` of ${shown}`}</h1>
-${form(parameters, shown)}${tenant === undefined ? undefined : navigation(parameters)}${content}</div>`;
+${form(parameters, shown)}${tenant === undefined ? undefined : navigation(parameters, request)}${content}</div>`;
     return sendPage(reply, frame, { title: "Cardinality", isWide: true, body });
   };
 }
@@ -118,10 +118,10 @@ async function view(
 }
 
 async function tenantChoice(
-  { namedTenants }: FastifyRequest,
+  { namedTenants, policy }: FastifyRequest,
   source: CardinalitySource,
 ): Promise<Html> {
-  const names = namedTenants ?? (await source.tenants());
+  const names = namedTenants ?? (policy === undefined ? await source.tenants() : []);
   const links = names
     .toSorted()
     .slice(0, TENANTS_OFFERED)
@@ -149,9 +149,11 @@ ${name === "usage" ? select("Unread for", "unused_for", UNUSED_FOR) : undefined}
 ${select("Rows", "limit", LIMITS)}<button>Show</button></form>`;
 }
 
-function navigation(parameters: URLSearchParams): Html {
+function navigation(parameters: URLSearchParams, { policy }: FastifyRequest): Html {
+  // The use of metrics is recorded for the whole tenant.
+  const views = VIEWS.filter(([name]) => name !== "usage" || policy === undefined);
   const current = parameters.get("view") ?? "";
-  return html`<nav class="lists" aria-label="Views">${VIEWS.map(
+  return html`<nav class="lists" aria-label="Views">${views.map(
     ([name, text]) =>
       html`<a class="button" href="${hrefWith({ parameters }, { view: name, label: "" })}"${name === current ? html` aria-current="page"` : undefined}>${text}</a>`,
   )}</nav>`;

@@ -2,6 +2,7 @@
 
 import type { FastifyRequest } from "fastify";
 import { stringify } from "yaml";
+import { OpError } from "../../base/errors.ts";
 import { wantsJson } from "../../http/accept.ts";
 import { requestParameters } from "../../http/parameters.ts";
 import { formatBytes, formatCount, formatRate, formatShare, formatTime } from "../format.ts";
@@ -33,6 +34,8 @@ import {
 /** Of each table. Its order is applied first, so every tenant can be brought to the top. */
 const ROWS_MAX = 200;
 const NEAR_LIMIT = 0.8;
+const WHOLE_TENANT =
+  "Usage, rejections, rules and alerts concern a whole tenant, and this request may see only some of its series.";
 
 export interface TenantsSources {
   tenants(): Promise<readonly TenantView[]> | readonly TenantView[];
@@ -48,6 +51,12 @@ export function tenantsHandler(frame: PageFrame, sources: TenantsSources): PageH
   return async (request, reply) => {
     const { health } = sources;
     const tenant = chosenTenant(request);
+    if (request.policy !== undefined) {
+      if (wantsJson(request))
+        throw new OpError("forbidden", `${WHOLE_TENANT} Its limits are at /api/v1/user_limits.`);
+      const body = onlyLimits(sources, tenant, request);
+      return sendPage(reply, frame, { title: "Tenants", isWide: true, body });
+    }
     if (wantsJson(request)) {
       const rejected = await visibleRejections(sources, request);
       const own = rejected && {
@@ -141,10 +150,23 @@ ${limitsSection(sources, tenant)}
 ${headsSection(sources, heads, requestParameters(request))}`;
 }
 
+/** For a request with a label policy. */
+function onlyLimits(
+  sources: TenantsSources,
+  tenant: string | undefined,
+  { namedTenants = [] }: FastifyRequest,
+): Html {
+  const notice = html`<section class="notice">${WHOLE_TENANT}</section>`;
+  if (tenant !== undefined)
+    return html`<h1>Tenant ${tenant}</h1>${notice}${limitsSection(sources, tenant, true)}`;
+  return html`<h1>Tenants</h1>${notice}<form class="find"><label>Tenant <input name="tenant" required></label> <button>Show its limits</button></form>
+<div class="lists">${namedTenants.slice(0, ROWS_MAX).map(tenantLink)}</div>`;
+}
+
 /** What `/api/v1/user_limits` returns. */
-function limitsSection(sources: TenantsSources, tenant: string): Html {
+function limitsSection(sources: TenantsSources, tenant: string, isOpen = false): Html {
   const { limits_without_effect: _inert, ...limits } = sources.userLimits(tenant);
-  return html`<section data-key="limits"><details><summary>All limits in force</summary><pre class="wrapped">${stringify(limits)}</pre></details></section>`;
+  return html`<section data-key="limits"><details${isOpen ? html` open` : undefined}><summary>All limits in force</summary><pre class="wrapped">${stringify(limits)}</pre></details></section>`;
 }
 
 function warnings(usage: ClusterUsage | undefined): Html[] | undefined {
