@@ -32,8 +32,10 @@ const KEPT_FROM_NEW_TENANTS = 0.025;
 
 /** Of the limit: how much further the samples of admitted series may go, before they have to wait for a cut. */
 const SAMPLES_OVERDRAFT = 0.025;
-/** Of the capacity. Up to this size a tenant's new series may use that overdraft too, or others' samples would shut it out. */
+/** Of the capacity: the size up to which a tenant is small. */
 const SMALL_TENANT_SHARE = 0.01;
+/** Of the limit: what the heads of small tenants may add together while memory is short, however far others have overshot. */
+const SMALL_TENANTS_RESERVE = 0.025;
 
 /** A cache that gives up its least recently used entry with `pop`, as an LRUCache does. */
 export interface Evictable {
@@ -55,6 +57,8 @@ export class ProcessMemory {
   /** What lasting owners may hold together. */
   readonly capacityBytes: number;
   #heldBytes = 0;
+  /** The part of `#shortBytes` that the heads of small tenants have added, less what any head has returned since. */
+  #reserveUsedBytes = 0;
   readonly #heldByOwner = new Map<MemoryOwner, number>();
   readonly #heldByTenant = new Map<string, number>();
   readonly #watched: { readonly owner: MemoryOwner; readonly bytes: () => number }[] = [];
@@ -91,9 +95,10 @@ export class ProcessMemory {
     return sum;
   }
 
-  /** Less than the room of a tenant while requests still hold what they got when more was free. */
-  get unusedBytes(): number {
-    return Math.max(0, this.limitBytes - this.keptBytes - this.passingBytes);
+  /** By how much lasting owners are beyond their capacity, or beyond what requests leave. */
+  get #shortBytes(): number {
+    const bytesMax = Math.min(this.capacityBytes, this.limitBytes - this.passingBytes);
+    return Math.max(0, this.keptBytes - bytesMax);
   }
 
   /** What all requests may hold together now. It has a floor, also if lasting owners are beyond their capacity. */
@@ -107,6 +112,10 @@ export class ProcessMemory {
     const set = (bytes: number): void => {
       if (bytes === heldBytes) return;
       this.#heldBytes += bytes - heldBytes;
+      let usedBytes = this.#reserveUsedBytes;
+      if (owner === "heads" && tenant !== undefined)
+        usedBytes += Math.min(bytes - heldBytes, this.#whileSmall(tenant));
+      this.#reserveUsedBytes = Math.max(0, Math.min(usedBytes, this.#shortBytes));
       add(this.#heldByOwner, owner, bytes - heldBytes);
       if (tenant !== undefined) add(this.#heldByTenant, tenant, bytes - heldBytes);
       heldBytes = bytes;
@@ -139,8 +148,10 @@ export class ProcessMemory {
     this.#caches.push(cache);
   }
 
-  trimCaches(): void {
-    const bytesMax = Math.max(0, this.capacityBytes - this.keptBytes);
+  /** `requestBytes`: the value that the getter of that name should reach, as far as caches are in the way. */
+  trimCaches(requestBytes = 0): void {
+    const lastingBytesMax = this.limitBytes - requestBytes / REQUESTS_SHARE;
+    const bytesMax = Math.max(0, Math.min(this.capacityBytes, lastingBytesMax) - this.keptBytes);
     while (this.#cachedBytes > bytesMax)
       this.#caches.reduce((a, b) => (b.calculatedSize > a.calculatedSize ? b : a)).pop();
   }
@@ -159,13 +170,30 @@ export class ProcessMemory {
   }
 
   roomForSeries(tenant: string): number {
-    const whileSmall = SMALL_TENANT_SHARE * this.capacityBytes - this.bytesOfTenant(tenant);
-    return Math.max(this.roomFor(tenant), Math.min(whileSmall, this.roomForSamples(tenant)));
+    return Math.max(this.roomFor(tenant), this.#roomInReserve(tenant));
+  }
+
+  /** Less than `roomForSeries` while requests still hold what they got when more was free. */
+  roomForSeriesNow(tenant: string): number {
+    const unusedBytes = this.limitBytes - this.keptBytes - this.passingBytes;
+    return Math.max(Math.min(this.roomFor(tenant), unusedBytes), this.#roomInReserve(tenant));
   }
 
   roomForSamples(tenant: string): number {
     const bytesMax = this.capacityBytes + SAMPLES_OVERDRAFT * this.limitBytes;
-    return this.#room(this.bytesOfTenant(tenant), Math.max(0, bytesMax - this.keptBytes));
+    const freeBytes = Math.max(0, bytesMax - this.keptBytes);
+    return Math.max(this.#room(this.bytesOfTenant(tenant), freeBytes), this.#roomInReserve(tenant));
+  }
+
+  #roomInReserve(tenant: string): number {
+    const usedBytes = Math.min(this.#reserveUsedBytes, this.#shortBytes);
+    const freeBytes = Math.max(0, SMALL_TENANTS_RESERVE * this.limitBytes - usedBytes);
+    return Math.min(this.#whileSmall(tenant), this.#room(this.bytesOfTenant(tenant), freeBytes));
+  }
+
+  /** What the tenant may add before it is no longer small. */
+  #whileSmall(tenant: string): number {
+    return Math.max(0, SMALL_TENANT_SHARE * this.capacityBytes - this.bytesOfTenant(tenant));
   }
 
   #room(ownBytes: number, freeBytes: number): number {

@@ -6,6 +6,7 @@ import { assert, must } from "../base/assert.ts";
 import type { Clock } from "../base/clock.ts";
 import { OpError } from "../base/errors.ts";
 import type { Logger } from "../base/logger.ts";
+import type { ProcessMemory } from "../base/process-memory.ts";
 import type { Random } from "../base/random.ts";
 import { TimeSlicer } from "../base/time-slicer.ts";
 import type { RequestBudget } from "../base/work.ts";
@@ -31,6 +32,7 @@ export interface DecoderDependencies {
   /** Absent: HA pairs are not deduplicated, whatever the tenants' limits say. */
   readonly ha?: HaDependencies | undefined;
   readonly slicer?: TimeSlicer;
+  readonly memory?: ProcessMemory | undefined;
   /** Called with the size of each short-lived buffer. */
   readonly noteGarbage?: (bytes: number) => void;
 }
@@ -42,6 +44,9 @@ interface Request {
   /** Reserved for it. */
   readonly memoryBytes: number;
 }
+
+/** Of the capacity: what the table of known series leaves free. It learns a series before an ingester can refuse it. */
+const KEPT_FREE_SHARE = 1 / 16;
 
 export class Decoder {
   readonly kernel: IntakeKernel;
@@ -100,6 +105,8 @@ export class Decoder {
       const report = { counts, problems, rejections, exemplarsAndMetadata, latestTimeMs, ha };
       return next({ tenant, format, limits, batch, report, budget });
     };
+    const { memory } = this.#deps;
+    if (memory) this.kernel.allowGrowth(memory.roomFor() >= KEPT_FREE_SHARE * memory.capacityBytes);
     const isLarge = this.#largeBodies.includes(body, format);
     let rows = isLarge ? undefined : this.kernel.decodeIfQuick(tenant, body, forKernel);
     // The kernel has restarted with an empty memory: what does not fit now never will.

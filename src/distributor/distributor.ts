@@ -105,7 +105,7 @@ export class Distributor {
   constructor(options: DistributorOptions, deps: DistributorDependencies) {
     this.#options = options;
     this.#deps = deps;
-    this.memory = new PushMemory(deps);
+    this.memory = new PushMemory(deps, deps.clock);
     this.#inflight = new Inflight(deps.memory?.limitBytes);
     this.#decoder = new Decoder(options, deps, this.memory.quickBytesMax);
     this.#batcher = new PushBatcher(deps.clock);
@@ -198,8 +198,8 @@ export class Distributor {
     } catch (error) {
       if (!(error instanceof OpError)) throw error;
       if (error.code === "push-too-large") return invalid(error.message, 413);
-      if (error.code !== "push-instance-limit") throw error;
-      return this.#refuse("instance-limit", 500, error.message, retryAttempt);
+      if (error.code !== "memory-full") throw error;
+      return this.#refuse("instance-limit", 503, error.message, retryAttempt);
     } finally {
       if (context.admission === undefined) admission.release();
     }

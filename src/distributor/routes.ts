@@ -170,6 +170,7 @@ export function errorOf(outcome: PushOutcome): Error {
     case "rate-limited":
       return new OpError("push-rate-limited", message, data);
     case "instance-limit":
+      if (status === 503) return new OpError("memory-full", message, data);
       return new OpError("push-instance-limit", message, data);
     case "standby":
       return new OpError("push-standby-ahead", message, data);

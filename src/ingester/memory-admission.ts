@@ -106,8 +106,7 @@ export class MemoryAdmission {
     if (labelBytes === 0) return Infinity;
     // Texts lie in areas of a power of two.
     const eachBytes = SERIES_BYTES + (2 * labelBytes) / seriesCount;
-    const roomBytes = Math.min(memory.roomForSeries(name), memory.unusedBytes);
-    return head.seriesCount + Math.floor(roomBytes / eachBytes);
+    return head.seriesCount + Math.floor(memory.roomForSeriesNow(name) / eachBytes);
   }
 
   /** After each append. */
@@ -146,7 +145,8 @@ export class MemoryAdmission {
       this.#cuttingSinceMs === undefined
         ? nowMs - this.#passEndMs > PASS_VALID_MS
         : nowMs - this.#cuttingSinceMs < RETRIES_MS_MAX[gain];
-    const isFinal = !mayFree && !hasCreated && memory.roomForSeries(name) <= memory.unusedBytes;
+    const waitsForRequests = memory.roomForSeriesNow(name) < memory.roomForSeries(name);
+    const isFinal = !mayFree && !hasCreated && !waitsForRequests;
     this.#isWanted = true;
     this.tick();
     this.#deps.metrics.instanceRejected.inc({ reason: "ingester_memory_full" });

@@ -145,6 +145,7 @@ function wholeRefusal(error: unknown): Refusal {
   const text = answerFor(error).message;
   const code = error instanceof OpError ? error.code : "internal";
   // Only the distributor's own texts are searched: others may quote a header.
-  const id = code.startsWith("push-") ? /\(err-mimir-([a-z-]+)\)/.exec(text)?.[1] : undefined;
+  const isOwn = code.startsWith("push-") || code === "memory-full";
+  const id = isOwn ? /\(err-mimir-([a-z-]+)\)/.exec(text)?.[1] : undefined;
   return { ...whole, id: id ?? code, text };
 }

@@ -68,3 +68,19 @@ test("a small tenant gets new series while others' samples fill the capacity, un
   small.set(small.bytes + memory.roomForSeries("small"));
   assert.equal(memory.roomForSeries("small"), 0);
 });
+
+test("small tenants together get a bounded reserve beyond what others hold, and again when they have shrunk", () => {
+  const memory = new ProcessMemory(1000 * MIB);
+  memory.hold("heads", "large").set(700 * MIB);
+  memory.hold("block-indexes").set(150 * MIB);
+  const heads = Array.from({ length: 100 }, (_, i) => {
+    const head = memory.hold("heads", `t${i}`);
+    head.set(memory.roomForSeries(`t${i}`));
+    return head;
+  });
+  assert.equal(memory.roomForSamples("large"), 0);
+  assert.equal(Math.round(memory.keptBytes / MIB), 875);
+  assert.equal(memory.roomForSamples("t1"), 0);
+  for (const head of heads.slice(2)) head.set(0);
+  assert.ok(memory.roomForSamples("t2") > MIB);
+});

@@ -7,6 +7,7 @@ import { EXPANDING, ORDINARY, type PushBody } from "../../e2e/harness/expanding-
 import { must } from "../../src/base/assert.ts";
 import { MemoryBudget } from "../../src/base/memory-budget.ts";
 import { ProcessMemory } from "../../src/base/process-memory.ts";
+import { MemoryCache } from "../../src/cache/memory-cache.ts";
 import { Inflight } from "../../src/distributor/admission.ts";
 import { Distributor } from "../../src/distributor/distributor.ts";
 import { DISTRIBUTOR_DEFAULTS } from "../../src/distributor/options.ts";
@@ -21,7 +22,7 @@ const MIB = 2 ** 20;
 function start(t: TestContext) {
   const memory = new ProcessMemory(64 * MIB);
   const decodedBudget = new MemoryBudget({ limitBytes: 8 * MIB, admitsOversized: true });
-  const { server, clock } = newHttpFixture();
+  const { server, clock, logger } = newHttpFixture();
   const stored = { samples: 0, slowTenant: Promise.resolve() };
   const append = async (batch: WriteBatch) => {
     if (batch.tenant === "slow") await stored.slowTenant;
@@ -45,7 +46,7 @@ function start(t: TestContext) {
     const response = await server.app.inject({ method: "POST", ...options });
     return `${response.statusCode} ${response.body}`;
   };
-  return { post, stored, memory, decodedBudget };
+  return { post, stored, memory, decodedBudget, distributor, clock, logger };
 }
 
 const expanding = (name: string, bytes: number) => must(EXPANDING[name], name)(bytes, NOW);
@@ -90,14 +91,57 @@ test("large ordinary bodies are stored once, also where the first allowance is t
   assert.equal(stored.samples, 100);
 });
 
-test("a body that only lacks room now gets an answer that is retried [slow]", async (t) => {
-  const { post, memory } = start(t);
+test("a body that lasting data leaves no room for is retried for ten minutes, and then refused for good [slow]", async (t) => {
+  const { post, memory, clock } = start(t);
   assert.match(await post(backlog(1000)), /^200/);
   const heads = memory.hold("heads");
   heads.set(memory.capacityBytes);
-  assert.match(await post(backlog(4e6)), /^500 .*free for it now: retry/);
+  const body = backlog(4e6);
+  for (let i = 0; i < 5; i++) {
+    assert.match(await post(body), /^503 .*free for it now: retry/);
+    await clock.advance(2 * 60_000);
+  }
+  assert.match(await post(body), /^400 .*for 10 minutes.*send smaller batches/);
+  assert.match(await post(body, "other"), /^503/);
+  await clock.advance(3_600_000);
+  assert.match(await post(body), /^503/);
   heads.set(0);
+  assert.match(await post(body), /^200/);
+});
+
+test("caches make room for a large body [slow]", async (t) => {
+  const { post, memory, clock } = start(t);
+  const cache = new MemoryCache({ sizeMaxBytes: 64 * MIB }, clock, memory);
+  for (let i = 0; i < 50; i++) cache.set(`k${i}`, new Uint8Array(MIB), 1000);
   assert.match(await post(backlog(4e6)), /^200/);
+  assert.ok(cache.count > 20, String(cache.count));
+});
+
+test("the table of known series does not grow into memory that is short, and their samples are stored", async (t) => {
+  const { post, stored, memory, distributor } = start(t);
+  assert.match(await post(backlog(1000)), /^200/);
+  const { knownSeries } = distributor.status();
+  const heads = memory.hold("heads");
+  heads.set(memory.roomFor() - MIB);
+  const before = stored.samples;
+  assert.match(await post(backlog(100_000)), /^200/);
+  assert.equal(distributor.status().knownSeries, knownSeries);
+  const unknownSamples = stored.samples - before;
+  heads.set(0);
+  assert.match(await post(backlog(100_000)), /^200/);
+  assert.ok(distributor.status().knownSeries > knownSeries);
+  assert.equal(stored.samples, before + 2 * unknownSamples);
+});
+
+test("a refusal for lack of memory is not logged as an error", async (t) => {
+  const { post, memory, logger } = start(t);
+  memory.hold("heads").set(memory.capacityBytes);
+  assert.match(await post(backlog(1000)), /^503 no memory for another tenant/);
+  await setImmediate();
+  assert.deepEqual(
+    logger.lines.filter(({ message }) => message === "request failed").map(({ level }) => level),
+    ["debug"],
+  );
 });
 
 test("a tenant's large bodies run one at a time, beside another's ordinary ones [slow]", async (t) => {

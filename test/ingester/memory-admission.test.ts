@@ -200,3 +200,24 @@ test("tenants that do not fit are refused, also when they come at once, and the 
   assert.deepEqual(await push("t0", 1, 200), []);
   await fixture.during(fixture.ingester.stop());
 });
+
+for (const taker of ["lasting owners", "requests"]) {
+  test(`a small tenant's samples and new series are stored when ${taker} have taken more than there is`, async () => {
+    const { memory, fixture, push } = await start();
+    const pushMany = (firstMs: number) => {
+      const series = Array.from({ length: 100 }, (_, i) => ({
+        labels: { __name__: "m", id: `${i}` },
+        samples: Array.from({ length: 50 }, (_, at) => [firstMs + at, Math.sin(at)] as const),
+      }));
+      return fixture.push("small", series);
+    };
+    await pushMany(fixture.clock.nowMs() - 2000);
+    await push("large", 0, 5000);
+    if (taker === "requests") memory.watchRequests({ usedBytes: 50 * MIB });
+    else memory.watch("known-series", () => 20 * MIB);
+    assert.equal((await push("large", 5000, 10))[0]?.count, 10);
+    assert.deepEqual((await pushMany(fixture.clock.nowMs() - 1000)).rejected, []);
+    assert.deepEqual(await push("small", 100, 10), []);
+    await fixture.during(fixture.ingester.stop());
+  });
+}

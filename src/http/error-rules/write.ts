@@ -81,7 +81,7 @@ export const WRITE_ERROR_RULES: Readonly<Record<string, ErrorRule>> = {
   "push-too-large": rule(
     413,
     "too_large_entry",
-    "Decoding the push takes more than a quarter of the process's memory, and nothing from it is stored. Or the labels of one series exceed the buffer of the write-ahead log, and the other series are stored. Remote write gets 400.",
+    "Decoding the push takes more than a quarter of the process's memory, or more than lasting data has left for ten minutes, and nothing from it is stored. Or the labels of one series exceed the buffer of the write-ahead log, and the other series are stored. Remote write gets 400.",
   ),
   "tenant-deleted": rule(
     409,
@@ -91,7 +91,7 @@ export const WRITE_ERROR_RULES: Readonly<Record<string, ErrorRule>> = {
   "memory-full": rule(
     503,
     "unavailable",
-    "The process has no memory for a new tenant, or for more of this one. A push gets 400 if only new series are refused and none can be freed. Add memory or ingesters, or send fewer series.",
+    "The process has no memory for a new tenant, for more of this one, or to decode a large push. A push gets 400 if only new series are refused and none can be freed. Add memory or ingesters, or send fewer series.",
     "debug",
   ),
   "head-full": rule(

@@ -106,6 +106,8 @@ export class IntakeKernel {
   /** Numbers are never reused, so an entry of a tenant that was forgotten can match nobody else. */
   readonly #tenants = new Map<string, KnownTenant>();
   #lastTenantNumber = 0;
+  /** The most series that the table has been seen to hold. Their places stay allocated. */
+  #placeCount = 0;
   #relabel: RelabelSeries = () => true;
 
   constructor(options: IntakeOptions) {
@@ -202,6 +204,12 @@ export class IntakeKernel {
     return true;
   }
 
+  /** While it may not grow, the table takes a new series only in the place of a dropped one. */
+  allowGrowth(mayGrow: boolean): void {
+    this.#placeCount = Math.max(this.#placeCount, this.knownSeries);
+    this.#kernel.knownSeriesLimit(mayGrow ? this.#options.knownSeriesMax : this.#placeCount);
+  }
+
   get knownSeries(): number {
     return this.#kernel.knownSeriesCount();
   }
@@ -229,6 +237,7 @@ export class IntakeKernel {
       this.#options.hashSeedHigh,
     );
     this.#kernel.knownSeriesLimit(this.#options.knownSeriesMax);
+    this.#placeCount = 0;
     if (this.#options.bytesMax !== undefined) this.#kernel.setHardLimit(this.#options.bytesMax);
     this.#clearPairs();
     this.#refresh();
