@@ -3,7 +3,11 @@ import { CorruptionError, OpError } from "../base/errors.ts";
 import type { FileSystem } from "../base/file-system.ts";
 import type { Bucket } from "../objstore/bucket.ts";
 import { TOMBSTONES_FILE } from "../tsdb/block/block-files.ts";
-import { formatTombstones, parseTombstones, type Tombstones } from "../tsdb/block/tombstones.ts";
+import {
+  formatTombstones,
+  parseTombstones,
+  type StoredTombstones,
+} from "../tsdb/block/tombstones.ts";
 import type { ListedFile } from "./block-listing.ts";
 import type { IndexedBlock, TombstonesVersion } from "./bucket-index.ts";
 import { blockFile } from "./layout.ts";
@@ -72,7 +76,7 @@ export async function readTombstones(
   bucket: Bucket,
   folder: string,
   ulid: string,
-): Promise<{ readonly tombstones: Tombstones; readonly sizeBytes: number } | undefined> {
+): Promise<{ readonly tombstones: StoredTombstones; readonly sizeBytes: number } | undefined> {
   const file = blockFile(folder, ulid, TOMBSTONES_FILE);
   const bytes = await bucket.get(file, MAX_BYTES).catch((error: unknown) => {
     if (!(error instanceof OpError && error.code === "object-too-large")) throw error;

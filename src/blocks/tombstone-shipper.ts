@@ -65,12 +65,15 @@ export class TombstoneShipper {
     const remote = await listBlockFiles(bucket, tenant, ulid, signal);
     if (!remote.has(META_FILE) || remote.has(DELETION_MARK_FILE)) return this.warnNotApplied(ulid);
     const before = (await readTombstones(bucket, tenant, ulid))?.tombstones;
+    let hasMore = false;
     // The union, so that nothing that was deleted in the bucket comes back.
     const after = new Map(before);
     for (const [ref, ranges] of parseTombstones(await files.readFile(path), path)) {
-      after.set(ref, joinedRanges([...(after.get(ref) ?? []), ...ranges]));
+      const joined = joinedRanges([...(after.get(ref) ?? []), ...ranges]);
+      hasMore ||= !isDeepStrictEqual(after.get(ref), joined);
+      after.set(ref, joined);
     }
-    if (isDeepStrictEqual(before, after)) return;
+    if (before !== undefined && !hasMore) return;
     if (!(await this.#options.hasSameLabels(ulid, signal))) {
       return logger.warn(
         { user: tenant, block: ulid },

@@ -52,6 +52,7 @@ const BLOCK_BYTES = 8 * 1024;
 interface Held {
   readonly ulid: string;
   readonly block: Block;
+  readonly memoryBytes: number;
   readonly close: () => Promise<void>;
   readers: number;
   isRemoved: boolean;
@@ -135,7 +136,7 @@ export class LocalBlocks {
   }
 
   get memoryBytes(): number {
-    return this.#held.reduce((sum, { block }) => sum + BLOCK_BYTES + block.header.memoryBytes, 0);
+    return this.#held.reduce((sum, { memoryBytes }) => sum + BLOCK_BYTES + memoryBytes, 0);
   }
 
   /** No block has a sample from this time on. -Infinity without blocks. */
@@ -323,12 +324,12 @@ export class LocalBlocks {
     const tombstones = new Map(await readTombstones(this.#files, path));
     const ids = new Set<string>();
     for (const range of deleted.filter((one) => overlaps(inclusive(held.block.meta), one))) {
+      // The series share it, since a deletion may select millions.
+      const added = [within(held.block.meta, range)];
       for (const ref of await held.block.refs(range.matchers)) {
         ids.add(range.id);
-        tombstones.set(
-          ref,
-          joinedRanges([...(tombstones.get(ref) ?? []), within(held.block.meta, range)]),
-        );
+        const known = tombstones.get(ref);
+        tombstones.set(ref, known === undefined ? added : joinedRanges([...known, ...added]));
       }
     }
     if (ids.size === 0) return;

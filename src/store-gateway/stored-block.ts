@@ -44,7 +44,7 @@ export interface StoredBlockDependencies {
   /** For the indexes of lossless copies. */
   readonly copyPages?: IndexPages | undefined;
   readonly metrics: StoreGatewayMetrics;
-  /** Told by how much the memory of its header has changed. */
+  /** Told by how much the memory of its header and tombstones has changed. */
   readonly onResize?: (bytes: number) => void;
 }
 
@@ -379,12 +379,14 @@ export class StoredBlock {
       // Tombstones that were found here outweigh an index that does not have them yet.
       if (id === "" && !hadSome) return { header: open.header };
       const found = await this.#deps.sources.tombstones(this, open.meta, tally);
-      if (found === undefined) return { header: open.header };
-      return {
-        tombstones: found.tombstones,
-        id: idOfRead(id, found.sizeBytes),
-        header: await openCheckedHeader(open.file.index, this.#deps.headerPages),
-      };
+      if (found === undefined) {
+        this.#resize(open.header.memoryBytes);
+        return { header: open.header };
+      }
+      const { tombstones, sizeBytes } = found;
+      const header = await openCheckedHeader(open.file.index, this.#deps.headerPages);
+      this.#resize(open.header.memoryBytes + header.memoryBytes + tombstones.memoryBytes);
+      return { tombstones, id: idOfRead(id, sizeBytes), header };
     };
     const loaded = load().catch((error: unknown) => {
       open.tombstones = undefined;

@@ -188,7 +188,7 @@ test("tombstones go up before meta.json and whenever they change; where they can
       formatTombstones(tombstones),
     );
     await shipper.ship();
-    return [...((await readTombstones(port.bucket, "t", ulid(1)))?.tombstones.keys() ?? [])];
+    return [...new Map((await readTombstones(port.bucket, "t", ulid(1)))?.tombstones).keys()];
   };
   const written: string[] = [];
   port.bucket.before = ({ operation, key }) => {
@@ -221,7 +221,10 @@ for (const isRecorded of [true, false]) {
     assert.deepEqual(await port.keys(), filesOf(1));
     assert.match(JSON.stringify(port.logger.lines), /other external labels/);
     await shipAs("a");
-    assert.deepEqual((await readTombstones(port.bucket, "t", ulid(1)))?.tombstones, tombstones);
+    assert.deepEqual(
+      new Map((await readTombstones(port.bucket, "t", ulid(1)))?.tombstones),
+      tombstones,
+    );
   });
 }
 

@@ -123,7 +123,9 @@ test("a block under both names keeps its tombstones when the second copy takes i
   const { files, published, ulid, open } = await openingBothNames();
   const first = await open();
   const matchers = [{ type: "=", name: "__name__", value: "m" }] as const;
+  const { memoryBytes } = first;
   await first.addTombstones(ulid, [{ id: "d", matchers, minTimeMs: 0, maxTimeMs: NOW_MS }]);
+  assert.equal(first.memoryBytes, memoryBytes + 24);
   await first.close();
   files.corrupt(`${published}/index`, 0, 0xff);
   const again = await open();

@@ -8,6 +8,7 @@ import { writeBucketIndex } from "../../src/blocks/bucket-index-json.ts";
 import { defaultConfig } from "../../src/config/defaults.ts";
 import { Ring } from "../../src/ring/ring.ts";
 import { STORE_GATEWAY_DEFAULTS } from "../../src/store-gateway/options.ts";
+import { formatTombstones } from "../../src/tsdb/block/tombstones.ts";
 import { markDeleted, ulid } from "../blocks/bucket-fixture.ts";
 import { grow, NOW_MS } from "../ring/fixture.ts";
 import { putBlock } from "../testkit/bucket-block.ts";
@@ -180,6 +181,22 @@ test("headers are in the account, and beyond their share those unused for longes
     loaded.map((block) => block.ulid),
     blocks.slice(-2),
   );
+  await component.stop();
+  assert.equal(memory.bytesOf("block-indexes"), 0);
+});
+
+test("tombstones are in the account while their block is open", async () => {
+  const memory = new ProcessMemory(2 ** 30);
+  const fixture = newGateway({ memory });
+  const { bucket, component } = fixture;
+  const blocks = await putBlocks(fixture, 1);
+  const deleted = Array.from({ length: 1000 }, (_, i) => ({
+    minTimeMs: -9 * i,
+    maxTimeMs: -9 * i,
+  }));
+  await bucket.put(`t/${blocks[0]}/tombstones`, formatTombstones([[1, deleted]]));
+  await component.gateway.select("t", { ...EVERYTHING, matchers: UP, blocks });
+  assert.ok(memory.bytesOf("block-indexes") > 24_000, String(memory.bytesOf("block-indexes")));
   await component.stop();
   assert.equal(memory.bytesOf("block-indexes"), 0);
 });

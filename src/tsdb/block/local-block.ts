@@ -4,11 +4,13 @@ import { Block, type BlockOptions } from "./block.ts";
 import { CHUNKS_DIRECTORY, INDEX_FILE, META_FILE, TOMBSTONES_FILE } from "./block-files.ts";
 import { META_MAX_BYTES, parseBlockMeta } from "./block-meta-json.ts";
 import { openCheckedHeader } from "./checked-header.ts";
-import { parseTombstones, type Tombstones } from "./tombstones.ts";
+import { parseTombstones, type StoredTombstones } from "./tombstones.ts";
 
 /** A block in a directory, with its files open until `close`. */
 export interface LocalBlock {
   readonly block: Block;
+  /** Of its index header and its tombstones. */
+  readonly memoryBytes: number;
   close(): Promise<void>;
 }
 
@@ -44,7 +46,7 @@ export async function openLocalBlock(
       { meta, index, segments, tombstones },
       { ...options, ...checked },
     );
-    return { block, close };
+    return { block, memoryBytes: block.header.memoryBytes + (tombstones?.memoryBytes ?? 0), close };
   } catch (error) {
     await close();
     throw error;
@@ -54,7 +56,7 @@ export async function openLocalBlock(
 export async function readTombstones(
   fileSystem: FileSystem,
   path: string,
-): Promise<Tombstones | undefined> {
+): Promise<StoredTombstones | undefined> {
   let bytes: Uint8Array;
   try {
     bytes = await fileSystem.readFile(path);

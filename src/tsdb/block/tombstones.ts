@@ -9,7 +9,80 @@ import { MAP_ENTRIES_MAX } from "./block-limits.ts";
 import { SectionReader, writeChecksum } from "./section-reader.ts";
 
 /** By series ref; the ranges of a series ascend and neither overlap nor touch. */
-export type Tombstones = ReadonlyMap<number, readonly TimeRange[]>;
+export interface Tombstones extends Iterable<[number, readonly TimeRange[]]> {
+  /** The number of series. */
+  readonly size: number;
+  has(ref: number): boolean;
+  get(ref: number): readonly TimeRange[] | undefined;
+}
+
+/** A ref, and the first and last time of a range. */
+const ROW_LENGTH = 3;
+
+/** The tombstones of a file. They last as long as their block is open, and a Map would take several times the memory. */
+export class StoredTombstones implements Tombstones {
+  readonly size: number;
+  /** By ascending ref. */
+  readonly #rows: Float64Array;
+
+  constructor(rows: Float64Array) {
+    this.#rows = sortedRows(rows);
+    let size = 0;
+    for (let at = 0; at < rows.length; at += ROW_LENGTH)
+      if (at === 0 || this.#rows[at] !== this.#rows[at - ROW_LENGTH]) size++;
+    this.size = size;
+  }
+
+  get memoryBytes(): number {
+    return this.#rows.byteLength;
+  }
+
+  has(ref: number): boolean {
+    return this.#rows[this.#search(ref)] === ref;
+  }
+
+  get(ref: number): readonly TimeRange[] | undefined {
+    const at = this.#search(ref);
+    return this.#rows[at] === ref ? this.#rangesFrom(at) : undefined;
+  }
+
+  *[Symbol.iterator](): Generator<[number, readonly TimeRange[]]> {
+    const rows = this.#rows;
+    for (let at = 0; at < rows.length; at += ROW_LENGTH)
+      if (at === 0 || rows[at] !== rows[at - ROW_LENGTH])
+        yield [rows[at] as number, this.#rangesFrom(at)];
+  }
+
+  /** Where the first row begins whose ref is not below `ref`. */
+  #search(ref: number): number {
+    let [low, high] = [0, this.#rows.length / ROW_LENGTH];
+    while (low < high) {
+      const middle = (low + high) >>> 1;
+      if ((this.#rows[middle * ROW_LENGTH] as number) < ref) low = middle + 1;
+      else high = middle;
+    }
+    return low * ROW_LENGTH;
+  }
+
+  #rangesFrom(first: number): TimeRange[] {
+    const rows = this.#rows;
+    const ranges: TimeRange[] = [];
+    for (let at = first; rows[at] === rows[first]; at += ROW_LENGTH)
+      ranges.push({ minTimeMs: rows[at + 1] as number, maxTimeMs: rows[at + 2] as number });
+    return ranges.length > 1 ? joinedRanges(ranges) : ranges;
+  }
+}
+
+/** Prometheus writes the series in any order. */
+function sortedRows(rows: Float64Array): Float64Array {
+  const order = new Uint32Array(rows.length / ROW_LENGTH).map((_, row) => row * ROW_LENGTH);
+  const compare = (a: number, b: number): number => (rows[a] as number) - (rows[b] as number);
+  if (order.every((at) => at === 0 || compare(at - ROW_LENGTH, at) <= 0)) return rows;
+  order.sort(compare);
+  return rows.map(
+    (_, at) => rows[(order[Math.floor(at / ROW_LENGTH)] as number) + (at % ROW_LENGTH)] as number,
+  );
+}
 
 /** Joins ranges in any order. */
 export function joinedRanges(ranges: readonly TimeRange[]): TimeRange[] {
@@ -49,7 +122,7 @@ export function parseTombstones(
   bytes: Uint8Array,
   file: string,
   rangesMax: number = MAP_ENTRIES_MAX,
-): Tombstones {
+): StoredTombstones {
   const reader = new SectionReader(bytes, file, 0);
   if (reader.uint32() !== TOMBSTONES_MAGIC) reader.fail("not a tombstones file", 0);
   const version = reader.byte();
@@ -57,7 +130,6 @@ export function parseTombstones(
     reader.fail(`tombstones version ${version} is not supported, only ${TOMBSTONES_VERSION} is`, 4);
   }
   const begin = reader.at;
-  const ranges = new Map<number, TimeRange[]>();
   // Each range has three varints, whose last bytes are below 128.
   let ends = 0;
   for (let at = begin; at < bytes.length - 4; at++) if ((bytes[at] as number) < 128) ends++;
@@ -68,19 +140,17 @@ export function parseTombstones(
         : "run Prometheus' clean_tombstones on the block";
     reader.fail(`tombstones for over ${rangesMax} ranges are not supported: ${cure}`);
   }
-  while (reader.left > 4) {
-    const ref = reader.uvarint();
-    const range = { minTimeMs: reader.varint(), maxTimeMs: reader.varint() };
-    const known = ranges.get(ref);
-    if (known !== undefined) known.push(range);
-    else ranges.set(ref, [range]);
+  const rows = new Float64Array(ROW_LENGTH * Math.ceil(ends / ROW_LENGTH));
+  for (let at = 0; reader.left > 4; at += ROW_LENGTH) {
+    rows[at] = reader.uvarint();
+    rows[at + 1] = reader.varint();
+    rows[at + 2] = reader.varint();
   }
   reader.checksum(begin, "the tombstones");
-  for (const [ref, all] of ranges) if (all.length > 1) ranges.set(ref, joinedRanges(all));
-  return ranges;
+  return new StoredTombstones(rows);
 }
 
-export function formatTombstones(tombstones: Tombstones): Uint8Array {
+export function formatTombstones(tombstones: Iterable<[number, readonly TimeRange[]]>): Uint8Array {
   const writer = new ByteWriter();
   writer.uint32(TOMBSTONES_MAGIC);
   writer.byte(TOMBSTONES_VERSION);

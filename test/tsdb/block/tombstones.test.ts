@@ -95,3 +95,27 @@ test("a file of Prometheus without tombstones is read, and everything can be del
   const bytes = formatTombstones(new Map([[7, [always]]]));
   assert.deepEqual(parseTombstones(bytes, "tombstones").get(7), [always]);
 });
+
+test("series in any order, and named twice, are found and take 24 bytes for each range", () => {
+  const range = (minTimeMs: number, maxTimeMs: number) => ({ minTimeMs, maxTimeMs });
+  const written: [number, ReturnType<typeof range>[]][] = [
+    [9, [range(5, 6)]],
+    [0, [range(1, 2)]],
+    [9, [range(0, 4), range(8, 9)]],
+    [4, [range(-3, 3)]],
+  ];
+  const read = parseTombstones(formatTombstones(written), "tombstones");
+  assert.deepEqual(
+    [...read],
+    [
+      [0, [range(1, 2)]],
+      [4, [range(-3, 3)]],
+      [9, [range(0, 6), range(8, 9)]],
+    ],
+  );
+  assert.deepEqual(
+    [0, 1, 4, 9, 10].filter((ref) => read.has(ref)),
+    [0, 4, 9],
+  );
+  assert.deepEqual([read.size, read.memoryBytes, read.get(10)], [3, 5 * 24, undefined]);
+});
