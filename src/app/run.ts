@@ -30,7 +30,7 @@ import { NodeFileSystem } from "../sys/node-file-system.ts";
 import { NodeNetwork } from "../sys/node-network.ts";
 import { closeToOthers } from "../sys/privacy.ts";
 import { type EndSignal, ProcessHost, SIGNAL_EXIT_CODES } from "../sys/process-host.ts";
-import { memoryBytes, wasmInstancesMax } from "../sys/process-limits.ts";
+import { memoryBytes, openFilesMax, wasmInstancesMax } from "../sys/process-limits.ts";
 import { trustSystemCas } from "../sys/system-cas.ts";
 import { SystemClock } from "../sys/system-clock.ts";
 import { SystemRandom } from "../sys/system-random.ts";
@@ -93,6 +93,7 @@ export async function runApp({
         network: new NodeNetwork(),
         hostName: host.name,
         wasmInstancesMax: wasmInstancesMax(),
+        openFilesMax: openFilesMax(),
         memoryBytes: memoryBytes(),
         httpClient: new UndiciClient(),
         environment: env,

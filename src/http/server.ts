@@ -37,6 +37,7 @@ import { answerFor, type ErrorAnswer } from "./errors.ts";
 import { exposureWarning } from "./exposure.ts";
 import { FileWatcher } from "./file-watcher.ts";
 import { allowedHosts, foreignHostRefusal } from "./foreign-host.ts";
+import { limitIdleConnections, type ProcessLimits } from "./idle-connections.ts";
 import { enforceLabelPolicies } from "./label-policy.ts";
 import { listenError } from "./listen-error.ts";
 import { HttpMetrics, newAuthMetrics, type RouteMetrics } from "./metrics.ts";
@@ -118,14 +119,13 @@ function noSchemas(): never {
   throw new Error("BUG: routes have no schemas");
 }
 
-export interface HttpServerDependencies {
+export interface HttpServerDependencies extends ProcessLimits {
   readonly logger: Logger;
   readonly registry: Registry;
   readonly clock: Clock;
   readonly fileSystem: FileSystem;
   /** Absent: bodies have only the limit of their route. */
   readonly bodyBudget?: MemoryBudget | undefined;
-  readonly memoryBytes?: number | undefined;
   /** Told the size of each body that was read. */
   readonly noteGarbage?: ((bytes: number) => void) | undefined;
 }
@@ -196,6 +196,7 @@ export class HttpServer {
     });
     this.#prepareApp(deps);
     this.#prepareSockets();
+    limitIdleConnections(this.#app.server, options.tls !== undefined, deps);
   }
 
   /** For `inject` in tests. */

@@ -30,6 +30,8 @@ export interface Machine {
   readonly hostName: string;
   /** WebAssembly instances that fit in the process; absent: unknown. */
   readonly wasmInstancesMax?: number;
+  /** Sockets included; absent: unknown. */
+  readonly openFilesMax?: number;
   /** What the process may use: the limit of its cgroup, or else the machine's memory. Absent: unknown. */
   readonly memoryBytes?: number;
   /** Absent: it is never short. */

@@ -22,8 +22,9 @@ import { placedOptions } from "../../src/config/schema.ts";
 import { EXEMPLAR_LABELS_LENGTH_MAX } from "../../src/distributor/exemplars-metadata/validation.ts";
 import { CLUSTERS_MAX } from "../../src/distributor/ha-tracker/options.ts";
 import { HELD_BYTES_MAX } from "../../src/distributor/otlp/deltas/request-deltas.ts";
-import { FORM_SHARE, PUSH_SHARE } from "../../src/distributor/push-memory.ts";
+import { FORM_SHARE, PUSH_SHARE, RETRIES_MINUTES_MAX } from "../../src/distributor/push-memory.ts";
 import { ARRIVING_SHARE } from "../../src/http/arriving-requests.ts";
+import { IDLE_FILES_SHARE, MEMORY_PER_IDLE_BYTES } from "../../src/http/idle-connections.ts";
 import { HEADER_BYTES_MAX, HEADERS_MAX, HTTP_DEFAULTS } from "../../src/http/options.ts";
 import { PARAMETER_LENGTH_MAX, PARAMETERS_MAX } from "../../src/http/parameters.ts";
 import { REGEX_SIZE_MAX } from "../../src/model/compiled-matcher.ts";
@@ -34,6 +35,7 @@ import {
   DEPTH_MAX as QUERY_DEPTH_MAX,
   PARTS_MAX as QUERY_PARTS_MAX,
 } from "../../src/promql/syntax/nesting.ts";
+import { RPC_SERVER_DEFAULTS } from "../../src/rpc/http/options.ts";
 import { BODY_BYTES_MAX as RULE_BODY_BYTES_MAX } from "../../src/ruler/api/config-routes.ts";
 import { EVALUATIONS_MAX } from "../../src/ruler/backfill/backfill-plan.ts";
 import { GROUP_TOKENS_MAX } from "../../src/ruler/rules/parse.ts";
@@ -82,6 +84,16 @@ const HTTP: readonly Row[] = [
     `1/${1 / ARRIVING_SHARE} of the memory`,
     "503 for the largest",
   ),
+  fixed(
+    "Connections without a request",
+    `${count(2 ** 30 / MEMORY_PER_IDLE_BYTES)} for each GiB of memory, and 1/${1 / IDLE_FILES_SHARE} of the limit on open files`,
+    "The one that has been idle longest is closed",
+  ),
+  fixed(
+    "Connections to the RPC port",
+    count(RPC_SERVER_DEFAULTS.connectionsMax),
+    "New ones are closed",
+  ),
 ];
 
 const WRITES: readonly Row[] = [
@@ -91,8 +103,8 @@ const WRITES: readonly Row[] = [
   configured("OTLP body as series", "distributor.max_recv_msg_size", "413", BODY),
   fixed(
     "Memory to decode one push",
-    `1/${1 / PUSH_SHARE} of the memory`,
-    "400, OTLP 413; 5xx if it is only in use",
+    `1/${1 / PUSH_SHARE} of the memory, and less when that is nearly full`,
+    `400, OTLP 413; when it is nearly full, 503 for the first ${RETRIES_MINUTES_MAX} minutes`,
   ),
   configured(
     "Pushes in flight",
