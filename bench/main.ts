@@ -34,6 +34,7 @@ import { compaction } from "./programs/compaction.ts";
 import { cut } from "./programs/cut.ts";
 import { frontend } from "./programs/frontend.ts";
 import { frontendHop } from "./programs/frontend-hop.ts";
+import { fullMember } from "./programs/full-member.ts";
 import { gossipConvergence } from "./programs/gossip-convergence.ts";
 import { histogramIngest, histogramQuery } from "./programs/histograms.ts";
 import { HOSTILE_READS } from "./programs/hostile-reads.ts";
@@ -90,6 +91,7 @@ const PROGRAMS = [
   idleTenants,
   smallDay,
   capacity,
+  fullMember,
   tightCuts,
   pushBodies,
   outage,

@@ -32,6 +32,7 @@ const ROWS: Readonly<Record<string, readonly string[]>> = {
   memory: ["memory-empty", "memory-burst", "memory-after"],
   "idle-tenants": ["idle-tenant-memory"],
   capacity: ["capacity-long", "capacity-long-memory"],
+  "full-member": ["full-member-series", "full-member-memory"],
   "small-day": ["small-day-memory"],
   "soak-512": ["soak-512-memory", "soak-512-push"],
   "soak-2048": ["soak-2048-memory"],

@@ -2,6 +2,7 @@
  * Abusive tenants, flushes and restarts in a seeded order, under a memory limit and with default settings. The run fails if the server
  * is killed, loses an acknowledged sample, or fails a request of the one tenant that behaves. Needs root.
  */
+import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Random, SeededRandom } from "../../src/base/random.ts";
 import { LIFTED_LIMITS, MUNINN } from "../servers/kinds.ts";
@@ -44,7 +45,7 @@ async function run({ table, scale, seed = 1 }: BenchContext, limitMib: number): 
   try {
     await good.round();
     await abusers.prepare(limitMib);
-    const soak = new Soak(target, scaled(LENGTH_MS, scale, 5000), failed.signal);
+    const soak = new Soak(server, target, scaled(LENGTH_MS, scale, 5000), failed.signal);
     await soak.run(new SeededRandom(seed), abusers, good);
     await assertAllStored(target, abusers.acknowledged);
   } catch (error) {
@@ -58,6 +59,7 @@ async function run({ table, scale, seed = 1 }: BenchContext, limitMib: number): 
       "answers:",
       Object.fromEntries([...abusers.answers].sort(([a], [b]) => (a < b ? -1 : 1))),
     );
+    for (const [key, text] of abusers.failures) console.log(`the first of ${key}: ${text}`);
   }
   const add = (id: string, what: string, unit: string, value: number): void =>
     table.add(MUNINN.name, { id: `soak-${limitMib}-${id}`, what, unit }, value);
@@ -75,12 +77,14 @@ async function memoryAccount(server: Server): Promise<string> {
 
 /** The seed decides what happens in which order; the timing is the machine's. */
 class Soak {
+  readonly #server: Server;
   readonly #target: Target;
   readonly #lengthMs: number;
   readonly #failed: AbortSignal;
   readonly #beganMs = performance.now();
 
-  constructor(target: Target, lengthMs: number, failed: AbortSignal) {
+  constructor(server: Server, target: Target, lengthMs: number, failed: AbortSignal) {
+    this.#server = server;
     this.#target = target;
     this.#lengthMs = lengthMs;
     this.#failed = failed;
@@ -120,7 +124,7 @@ class Soak {
 
   async #do(operation: (typeof OPERATIONS)[number], delayMs: number): Promise<void> {
     this.#announce(operation);
-    if (operation === "stop" || operation === "kill") return await this.#target.restart(operation);
+    if (operation === "stop" || operation === "kill") return await this.#restart(operation);
     // With thousands of tenants it outlasts the next restart, so nobody waits for it.
     void this.#target.open({ path: "/ingester/flush", body: "" }).then(
       ({ statusCode }) => console.log(`a flush ended with ${statusCode}`),
@@ -128,7 +132,18 @@ class Soak {
     );
     if (operation === "flush") return;
     await sleep(delayMs, undefined, { signal: this.#failed });
-    await this.#target.restart("kill");
+    await this.#restart("kill");
+  }
+
+  #restart(how: "stop" | "kill"): Promise<void> {
+    const server = this.#server;
+    return this.#target.during(async () => {
+      assert.equal(server.exit, undefined, "the server ended by itself");
+      await server[how]();
+      if (how === "stop") assert.deepEqual(server.exit, { code: 0, signal: null });
+      await server.restart();
+      await server.ready();
+    });
   }
 
   #announce(what: string): void {

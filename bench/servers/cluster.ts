@@ -9,6 +9,7 @@ import { Api } from "../../e2e/harness/query.ts";
 import { must } from "../../src/base/assert.ts";
 import { cpuSeconds } from "../process-usage.ts";
 import { LIFTED_LIMITS, MUNINN, MUNINN_LAUNCHER } from "./kinds.ts";
+import type { MemoryLimit } from "./memory-limit.ts";
 import type { ServerKind } from "./server.ts";
 
 type Target = "all" | "distributor" | "ingester" | "querier" | "query-frontend";
@@ -22,16 +23,22 @@ export class ClusterProcess {
   readonly target: Target;
   readonly #arguments: readonly string[];
   readonly #port: number;
+  readonly #limit: MemoryLimit | undefined;
   #program: Program;
 
   constructor(
-    { name, target }: { readonly name: string; readonly target: Target },
+    {
+      name,
+      target,
+      limit,
+    }: { readonly name: string; readonly target: Target; readonly limit: MemoryLimit | undefined },
     port: number,
     args: readonly string[],
   ) {
     this.name = name;
     this.target = target;
     this.#port = port;
+    this.#limit = limit;
     this.#arguments = args;
     this.#program = this.#spawn();
   }
@@ -88,13 +95,17 @@ export class ClusterProcess {
 
   #spawn(): Program {
     const { name } = this;
-    return new Program({ name, command: process.execPath, arguments: this.#arguments });
+    const enter = this.#limit?.entering(process.execPath) ?? [];
+    const command = this.#limit === undefined ? process.execPath : "sh";
+    return new Program({ name, command, arguments: [...enter, ...this.#arguments] });
   }
 }
 
 export interface ClusterOptions {
   /** Processes with `-target=all`, in place of all the others. */
   readonly members?: number;
+  /** For the last of `members`. */
+  readonly limitOfLast?: MemoryLimit;
   readonly ingesters?: number;
   readonly queriers?: number;
   /** 0 or 1. */
@@ -116,6 +127,7 @@ export class Cluster implements AsyncDisposable {
 
   static async start({
     members = 0,
+    limitOfLast,
     ingesters = REPLICAS,
     queriers = 1,
     frontends = 0,
@@ -127,7 +139,8 @@ export class Cluster implements AsyncDisposable {
       const name = `${target}-${number}`;
       const isFirst = target === "distributor" || name === "all-1";
       const httpPort = await freePort();
-      return new ClusterProcess({ name, target }, httpPort, [
+      const limit = number === members ? limitOfLast : undefined;
+      return new ClusterProcess({ name, target, limit }, httpPort, [
         MUNINN_LAUNCHER,
         `-target=${target}`,
         `-data-dir=${folder.path}/${name}`,

@@ -35,8 +35,13 @@ export class MemoryLimit implements AsyncDisposable {
     return new MemoryLimit(folder);
   }
 
+  /** The arguments with which `sh` runs the program under the limit. The program's own follow them. */
+  entering(program: string): string[] {
+    return ["-ec", 'echo 0 > "$0/cgroup.procs"; exec "$@"', this.#folder, program];
+  }
+
   around(kind: ServerKind): ServerKind {
-    const enter = ["-ec", 'echo 0 > "$0/cgroup.procs"; exec "$@"', this.#folder, kind.program];
+    const enter = this.entering(kind.program);
     return {
       ...kind,
       program: "sh",

@@ -24,6 +24,8 @@ export class Abusers {
   readonly acknowledged: Entry[] = [];
   /** By tenant kind and status. */
   readonly answers = new Map<string, number>();
+  /** The first text of each of those with status 500. */
+  readonly failures = new Map<string, string>();
   readonly abuses: Readonly<Record<string, Abuse>> = {
     "many tenants": () => times(16, () => this.#push(`tenant-${this.#serial++}`, "m", [[]])),
     "many names": (signal) =>
@@ -80,6 +82,7 @@ export class Abusers {
     const answer = await this.#target.call(call);
     const key = `${call.tenant?.replace(/-\d+$/, "")} ${answer.status}`;
     this.answers.set(key, (this.answers.get(key) ?? 0) + 1);
+    if (answer.status === 500) this.failures.getOrInsert(key, answer.text);
     if (!isSuccess(answer)) await sleep(BACKOFF_MS);
     return answer;
   }

@@ -1,7 +1,5 @@
 /** The server as the soak's tenants see it: one address, through restarts. */
-import assert from "node:assert/strict";
 import { Agent, type Dispatcher, request } from "undici";
-import type { Server } from "../servers/server.ts";
 
 export interface Call {
   readonly path: string;
@@ -25,12 +23,12 @@ const TEXT_MAX = 100_000;
 const TIMEOUT_MS = 30_000;
 
 export class Target implements AsyncDisposable {
-  readonly #server: Server;
+  readonly #server: { readonly url: string };
   readonly #agent = new Agent();
   #isUp: Promise<void> = Promise.resolve();
   #restarts = 0;
 
-  constructor(server: Server) {
+  constructor(server: { readonly url: string }) {
     this.#server = server;
   }
 
@@ -55,18 +53,11 @@ export class Target implements AsyncDisposable {
     });
   }
 
-  async restart(how: "stop" | "kill"): Promise<void> {
+  /** Holds calls back while `restart` runs. */
+  async during(restart: () => Promise<void>): Promise<void> {
     this.#restarts++;
-    this.#isUp = this.#restart(how);
+    this.#isUp = restart();
     await this.#isUp;
-  }
-
-  async #restart(how: "stop" | "kill"): Promise<void> {
-    assert.equal(this.#server.exit, undefined, "the server ended by itself");
-    await this.#server[how]();
-    if (how === "stop") assert.deepEqual(this.#server.exit, { code: 0, signal: null });
-    await this.#server.restart();
-    await this.#server.ready();
   }
 
   /** Returns the number of restarts so far. */
