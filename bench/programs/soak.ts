@@ -46,7 +46,7 @@ async function run({ table, scale, seed = 1 }: BenchContext, limitMib: number): 
     await good.round();
     await abusers.prepare(limitMib);
     const soak = new Soak(server, target, scaled(LENGTH_MS, scale, 5000), failed.signal);
-    await soak.run(new SeededRandom(seed), abusers, good);
+    await soak.run(new SeededRandom(seed), abusers, good, scale >= 1);
     await assertAllStored(target, abusers.acknowledged);
   } catch (error) {
     failed.abort();
@@ -90,13 +90,16 @@ class Soak {
     this.#failed = failed;
   }
 
-  async run(random: Random, abusers: Abusers, good: GoodTenant): Promise<void> {
+  /** `isWhole`: it ends by filling the memory, which takes too long for a smoke test. */
+  async run(random: Random, abusers: Abusers, good: GoodTenant, isWhole: boolean): Promise<void> {
     const end = new AbortController();
     const trouble = async (): Promise<void> => {
       const lanes = Array.from({ length: LANES }, () => this.#abuse(random, abusers));
       await Promise.all([...lanes, this.#operate(random)]);
+      if (isWhole) await abusers.fill();
       // Whatever the abuses have left must fit into a start.
       await this.#do("kill", 0);
+      if (isWhole) await abusers.crowd();
       end.abort();
     };
     await Promise.all([trouble(), good.run(AbortSignal.any([end.signal, this.#failed]))]);

@@ -19,6 +19,8 @@ const PUSH_SERIES = 5000;
 const LONG_VALUE_BYTES = 1000;
 /** Before a refused tenant tries again. */
 const BACKOFF_MS = 100;
+/** Together they have more series than the distributor's table holds in 512 MiB. */
+const CROWDING_PUSHES = 100;
 
 export class Abusers {
   readonly acknowledged: Entry[] = [];
@@ -76,6 +78,25 @@ export class Abusers {
     }
     const refused = pushes.find((answer) => !isSuccess(answer));
     if (refused !== undefined) throw new Error(`an empty server refused a push: ${refused.text}`);
+  }
+
+  /** Stores long series until memory is short. On a slow machine the turns of the abuses end before that. */
+  async fill(): Promise<void> {
+    await this.#untilRefused(() => this.#push("long-labels", "m", this.#longSeries()));
+  }
+
+  /** New tenants take the rest, and then the large ones go on sending new series. */
+  async crowd(): Promise<void> {
+    const newTenant = (): Promise<Answer> => this.#push(`tenant-${this.#serial++}`, "m", [[]]);
+    await times(4, () => this.#untilRefused(newTenant));
+    for (let i = 0; i < CROWDING_PUSHES; i++) await this.#push("long-labels", "m", this.#ordinary);
+  }
+
+  async #untilRefused(push: () => Promise<Answer>): Promise<void> {
+    for (let answer = await push(); !answer.text.includes("no memory for"); answer = await push()) {
+      // A slow machine gives 500.
+      if (!isSuccess(answer) && answer.status !== 500) throw new Error(answer.text);
+    }
   }
 
   async #call(call: Call): Promise<Answer> {
