@@ -73,7 +73,7 @@ test("credentials and TLS admit the page's Prometheus and operator, and no one e
   await writeFile(join(directory, "muninn.yaml"), packaged.replaceAll("/etc/muninn", directory));
   await runBlock("muninn tool config check muninn.yaml", options);
 
-  const [add, status = ""] = blocksOf("operate/security.md", "Rotate or revoke a token");
+  const [add, revoke, status = ""] = blocksOf("operate/security.md", "Rotate or revoke a token");
   const untilStatus = (token: string, code: string): Promise<boolean> =>
     pollUntil(
       `${code} for ${token}`,
@@ -87,8 +87,7 @@ test("credentials and TLS admit the page's Prometheus and operator, and no one e
   await runBlock(add, options);
   await untilStatus("grafana.new.token", "200");
   await untilStatus("grafana.token", "200");
-  const file = join(directory, "credentials.yaml");
-  await writeFile(file, (await readFile(file, "utf8")).replace(/.*name: grafana\n(.*\n){3}/, ""));
+  assert.match(await runBlock(revoke, options), /Removed.* grafana .* prometheus .* grafana /s);
   await untilStatus("grafana.token", "401");
   await untilStatus("grafana.new.token", "200");
   for (const token of ["grafana.token", "grafana.new.token"]) {

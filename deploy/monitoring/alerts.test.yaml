@@ -118,6 +118,34 @@ tests:
           - labels: '{job="muninn", instance="a", setting="auth.credentials_file"}'
             value: 1
 
+  - name: MuninnFilesDiffer
+    interval: 1m
+    input_series:
+      - series: muninn_file_differs{job="muninn", instance="a", setting="auth.credentials_file"}
+        values: 1x20
+      - series: muninn_file_differs{job="muninn", instance="rollout", setting="auth.credentials_file"}
+        values: 0x5 1x12 0x3
+    promql_expr_test:
+      - expr: sum without (alertname, alertstate, severity) (ALERTS{alertname="MuninnFilesDiffer", alertstate="firing"})
+        eval_time: 17m
+        exp_samples:
+          - labels: '{job="muninn", instance="a", setting="auth.credentials_file"}'
+            value: 1
+
+  - name: MuninnCredentialExpiring
+    interval: 1m
+    input_series:
+      - series: muninn_credential_expiry_timestamp_seconds{job="muninn", instance="a", name="soon"}
+        values: 500000x10
+      - series: muninn_credential_expiry_timestamp_seconds{job="muninn", instance="a", name="later"}
+        values: 700000x10
+    promql_expr_test:
+      - expr: sum without (alertname, alertstate, severity) (ALERTS{alertname="MuninnCredentialExpiring", alertstate="firing"})
+        eval_time: 6m
+        exp_samples:
+          - labels: '{job="muninn", name="soon"}'
+            value: 1
+
   - name: MuninnRepairBehind
     interval: 1m
     input_series:

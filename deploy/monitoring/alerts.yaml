@@ -71,6 +71,24 @@ groups:
           summary: "{{ $labels.instance }} cannot reload the file of {{ $labels.setting }}."
           runbook: docs/operate/runbook.md#muninnfilereloadfailed
 
+      - alert: MuninnFilesDiffer
+        expr: muninn_file_differs{job=~".*muninn.*"} == 1
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} has another version of {{ $labels.setting }} than other members."
+          runbook: docs/operate/runbook.md#muninnfilesdiffer
+
+      - alert: MuninnCredentialExpiring
+        expr: min by (namespace, job, name) (muninn_credential_expiry_timestamp_seconds{job=~".*muninn.*"}) - time() < 7 * 86400
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The credential {{ $labels.name }} is in use, and expires within a week or has expired."
+          runbook: docs/operate/runbook.md#muninncredentialexpiring
+
   - name: muninn-writes
     rules:
       - alert: MuninnRepairBehind

@@ -18,6 +18,8 @@ export interface ApiRoute {
   readonly policy?: PolicyUse;
   /** Rejects federated requests (`X-Scope-OrgID: a|b`). */
   readonly isForOneTenant?: boolean;
+  /** Shows what a tenant without samples may have, so `X-Scope-OrgID: *` could miss one. */
+  readonly needsTenantNames?: boolean;
   /** Also served without `/prometheus`. */
   readonly isAlsoAtRoot?: boolean;
   /** No cache or other request holds a large response of it, so that is freed once sent. */

@@ -61,7 +61,10 @@ export function registerQueryRoutes(
     federateRoute(parts, options),
     ...cardinalityRoutes(unrecorded),
     ...statisticsRoutes(parts),
-    ...rulesRoutes(dependencies.rules, dependencies.slicer),
+    ...rulesRoutes(dependencies.rules, dependencies.slicer).map((route) => ({
+      ...route,
+      needsTenantNames: true,
+    })),
     ...emptyRoutes(),
   ];
   registerApiRoutes(app, options, routes, dependencies);
@@ -81,7 +84,11 @@ export function registerApiRoutes(
       app.route({
         method: [...route.methods],
         url,
-        config: { access: "read", policy: route.policy },
+        config: {
+          access: "read",
+          policy: route.policy,
+          needsTenantNames: route.needsTenantNames ?? route.isForOneTenant ?? false,
+        },
         onRequest: [...dependencies.onRequest],
         handler: (request, reply) => server.serve(request, reply, route, url),
       });

@@ -85,7 +85,7 @@ export const processModules: readonly Module<Parts>[] = [
 
   ...bucketModules,
 
-  module("cluster", ["manifest?", "bucket?"], (context, parts) => {
+  module("cluster", ["limits", "http", "manifest?", "bucket?"], (context, parts) => {
     const part = new Cluster(context, [REPLICA_RING_VALUE, REPLICA_VALUE]);
     return {
       part,
@@ -96,6 +96,10 @@ export const processModules: readonly Module<Parts>[] = [
           () => undefined,
         );
         await part.start({ isUpgraded: earlier !== undefined });
+        const [auth, runtime] = [parts.http.credentialsDigest, parts.limits.digest];
+        const publish = (): void => part.advertise({ auth: auth.value, runtime: runtime.value });
+        for (const digest of [auth, runtime]) digest.onChange(publish);
+        publish();
       },
       stop: () => part.stop(),
       progress: () => part.progress,

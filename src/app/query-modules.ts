@@ -12,7 +12,7 @@ import { WithoutDeleted } from "../blocks/deletions/without-deleted.ts";
 import { instanceId } from "../cluster/ring-names.ts";
 import { statisticsRing } from "../cluster/ring-shares.ts";
 import type { Config } from "../config/config.ts";
-import { tenantsHook } from "../http/tenancy.ts";
+import { readersHook } from "../http/any-tenant.ts";
 import { keptSinceMs } from "../model/retention.ts";
 import type { Machine } from "../process/machine.ts";
 import { QuerierComponent } from "../querier/component.ts";
@@ -28,7 +28,9 @@ import { RingStatistics } from "../querier/sources/ingesters/ring-statistics.ts"
 import { withoutDeletedTenants } from "../querier/sources/ingesters/without-deleted-tenants.ts";
 import { optionalIngesters } from "../querier/sources/sidecars/optional-ingesters.ts";
 import { withSidecarPairs } from "../querier/sources/sidecars/pair-limits.ts";
+import { SidecarRing } from "../querier/sources/sidecars/sidecar-ring.ts";
 import { WithSidecars } from "../querier/sources/sidecars/with-sidecars.ts";
+import { storedTenants } from "../querier/sources/stored-tenants.ts";
 import { QueryEstimates } from "../query/estimates.ts";
 import { federatedLimits } from "../query/tenants.ts";
 import type { FrontendCache } from "../query-frontend/cache/frontend-cache.ts";
@@ -57,6 +59,18 @@ function isQuerier({ target }: Config): boolean {
   return target.includes("all") || target.includes("querier");
 }
 
+/** A cluster of sidecars needs none. */
+function lacksIngesters(
+  { target }: Config,
+  { cluster, rings }: Pick<Parts, "cluster" | "rings">,
+): boolean {
+  return (
+    rings.ingester.descriptor.size === 0 &&
+    cluster.isSynced &&
+    (rings.sidecar.view.members.length > 0 || target.includes("sidecar"))
+  );
+}
+
 export const queryModules: readonly Module<Parts>[] = [
   module(
     "ingesterReads",
@@ -73,10 +87,7 @@ export const queryModules: readonly Module<Parts>[] = [
         metrics: ingesterReadMetrics(registry),
       });
       const isOnly = cluster.isSingleProcess && ingester !== undefined;
-      const areAbsent = (): boolean =>
-        rings.ingester.descriptor.size === 0 &&
-        cluster.isSynced &&
-        (rings.sidecar.view.members.length > 0 || config.target.includes("sidecar"));
+      const areAbsent = (): boolean => lacksIngesters(config, { cluster, rings });
       const all = withoutDeletedTenants(optionalIngesters(ring, areAbsent), deletedTenants);
       return { part: isOnly ? ingester.ingester : all };
     },
@@ -251,6 +262,8 @@ export const queryApiModules: readonly Module<Parts>[] = [
       "http",
       "gate",
       "limits",
+      "cluster",
+      "deletedTenants",
       "rings",
       "rpc",
       "bucket",
@@ -287,8 +300,21 @@ export const queryApiModules: readonly Module<Parts>[] = [
         metrics: queryApiMetrics(registry),
         recent: cache && { cache: cache.lists, metrics: cache.metrics },
       };
+      const several = readersHook({
+        ...httpOptions(config),
+        tenantsMax: maxTenants,
+        storedTenants: storedTenants({
+          ring: statisticsRing(parts.rings, limits, machine.clock),
+          clientFor: parts.rpc.ingesterFor,
+          lacksIngesters: () => lacksIngesters(config, parts),
+          sidecarTenants: () => new SidecarRing(parts.rings.sidecar).tenants,
+          bucket: bucket.bucketFor("querier"),
+          deletedTenants: parts.deletedTenants,
+          clock: machine.clock,
+        }),
+      });
       http.routes((app) => {
-        const readers = enabled ? tenantsHook(httpOptions(config), maxTenants) : app.requireTenant;
+        const readers = enabled ? several : app.requireTenant;
         registerQueryRoutes(
           app,
           { ...querierOptions(config), prometheusPrefix },

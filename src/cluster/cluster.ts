@@ -28,6 +28,7 @@ import { type Instance, isMember } from "../ring/instance.ts";
 import { RING_VALUE } from "../ring/ring-value.ts";
 import { Bootstrap, type BootstrapResult } from "./bootstrap.ts";
 import type { Context } from "./context.ts";
+import { FileVersions } from "./file-versions.ts";
 import { changeLabel } from "./label-change.ts";
 import { addressesOf, isLiveAt, others, parseMeta } from "./members.ts";
 import { clusterLabel, gossipOptions, ingesterId, type MetaFlags, metaOf } from "./own-gossip.ts";
@@ -53,6 +54,7 @@ export class Cluster {
   /** The same by the ids of the ruler ring. */
   readonly rulerReachability: Reachability | undefined;
   readonly otherReachability: Reachability | undefined;
+  readonly fileVersions: FileVersions;
   /** The one that it sends. */
   label: string;
   /** Those that it accepts: its own first. */
@@ -114,6 +116,7 @@ export class Cluster {
           config.memberlist.clusterLabel === "" &&
           config.target.some((target) => target !== "distributor"),
       });
+    this.fileVersions = new FileVersions(this.gossip, { clock: machine.clock, registry });
     this.reachability = this.gossip && new Reachability(this.gossip, machine.clock, "ingester");
     this.otherReachability = this.gossip && new Reachability(this.gossip, machine.clock);
     this.rulerReachability = this.gossip && new Reachability(this.gossip, machine.clock, "ruler");
@@ -320,6 +323,7 @@ export class Cluster {
     Object.assign(this.#flags, flags);
     const meta = metaOf(this.#context, this.#startedAtMs, this.#flags);
     void gossip.updateMeta(meta, NOTIFY_TIMEOUT_MS);
+    this.fileVersions.review();
   }
 
   /** Logs the result. False if no member has responded. */

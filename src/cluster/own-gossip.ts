@@ -2,13 +2,14 @@
 import { createHash } from "node:crypto";
 import { bucketPlace } from "../config/bucket-settings.ts";
 import type { Config } from "../config/config.ts";
-import { GOSSIP_DEFAULTS, type GossipOptions } from "../gossip/options.ts";
+import { GOSSIP_DEFAULTS, type GossipOptions, META_BYTES_MAX } from "../gossip/options.ts";
 import type { Context } from "./context.ts";
+import type { FileDigests } from "./file-versions.ts";
 import { interfaceChoice } from "./interfaces.ts";
 import { hasIngester, instanceId } from "./ring-names.ts";
 import { gossipKeys, tokenFingerprints } from "./secrets.ts";
 
-export type MetaFlags = Partial<Record<"settled" | "upgraded", "yes">> & {
+export type MetaFlags = Partial<Record<"settled" | "upgraded", "yes"> & FileDigests> & {
   /** The RPC address at which it lists its queries. */
   queries?: string;
 };
@@ -70,7 +71,12 @@ export function metaOf(context: Context, startedAtMs: number, flags: MetaFlags):
     ...(isRuler && ruler !== ingester ? { ruler } : {}),
     ...flags,
   };
-  return new TextEncoder().encode(JSON.stringify(texts));
+  const encode = (all: object): Uint8Array => new TextEncoder().encode(JSON.stringify(all));
+  const meta = encode(texts);
+  // Names of several hundred bytes leave no room for the digests, and the member's files are then not compared.
+  return meta.length <= META_BYTES_MAX
+    ? meta
+    : encode({ ...texts, auth: undefined, runtime: undefined });
 }
 
 /** Undefined if this process has no ingester. */

@@ -16,6 +16,7 @@ import { errorMessage, OpError } from "../base/errors.ts";
 import type { FileSystem } from "../base/file-system.ts";
 import { decodeText } from "../base/file-text.ts";
 import type { Logger } from "../base/logger.ts";
+import { Watched } from "../base/watched.ts";
 import { SETTINGS_FILE } from "../base/yaml-tokens.ts";
 import type { Limits, LimitsSource } from "../model/limits.ts";
 import { newOverridesMetrics, type OverridesMetrics } from "./metrics.ts";
@@ -63,6 +64,8 @@ interface Files {
 const SETTLE_MS = 5_000;
 
 export class Overrides implements LimitsSource {
+  /** Of the overrides in force; "" without a runtime file. */
+  readonly digest = new Watched("");
   readonly #options: OverridesOptions;
   readonly #clock: Clock;
   readonly #fileSystem: FileSystem;
@@ -266,13 +269,17 @@ export class Overrides implements LimitsSource {
     return { texts, sha256: hashes.length === 1 && only ? only : sha256(hashes.join(",")) };
   }
 
-  #succeeded(sha256: string, { tenants, instanceLimits, warnings, versions }: RuntimeLoaded): void {
+  #succeeded(
+    sha256: string,
+    { tenants, instanceLimits, warnings, versions, digest }: RuntimeLoaded,
+  ): void {
     this.#errors = [];
     if (!isSame(this.#current, { tenants, instanceLimits })) {
       this.#current = { tenants, instanceLimits };
       this.#version++;
     }
     this.#sha256 = sha256;
+    this.digest.set(digest);
     this.#loadedAtMs = this.#clock.nowMs();
     this.#logger.info({ sha256, tenants: tenants.size }, "runtime configuration loaded");
     for (const warning of warnings) {

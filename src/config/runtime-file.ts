@@ -10,6 +10,7 @@
 import { isMap, isScalar, type Node } from "yaml";
 import { pushAll } from "../base/arrays.ts";
 import { type Option, whyInert } from "../base/options/option.ts";
+import { shortDigest } from "../base/short-digest.ts";
 import { maskUrls } from "../base/url-secrets.ts";
 import type { Limits } from "../model/limits.ts";
 import { limitFaults } from "./checks.ts";
@@ -62,6 +63,8 @@ export interface NamedText {
 
 export interface RuntimeLoaded extends RuntimeConfig {
   readonly warnings: readonly string[];
+  /** Of the tenants' overrides as pages show them, secrets masked. Instance limits may differ from machine to machine. */
+  readonly digest: string;
   /** One for each file, in their order. */
   readonly versions: readonly FileVersion[];
 }
@@ -258,6 +261,15 @@ class RuntimeReader {
       instanceLimits: instanceLimitsWith(this.#instance, defaults),
       warnings: [...this.#warnings, ...inertWarnings(given.settings), ...unhonouredWarnings(given)],
       versions: this.#versions,
+      digest: shortDigest(
+        [...this.#tenants]
+          .flatMap(([tenant, { values }]) =>
+            [...values].map(([{ yaml, kind }, value]) =>
+              maskUrls(JSON.stringify([tenant, yaml, kind.print(value)])),
+            ),
+          )
+          .sort(),
+      ),
       classified,
     };
   }

@@ -128,13 +128,29 @@ export class HttpMetrics {
 export interface AuthMetrics {
   readonly failures: Counter<"reason">;
   readonly reloadSuccessful: Gauge<"setting">;
+  /** `read` is asked at each scrape for the times by the credentials' names. */
+  reportExpiries(read: () => ReadonlyMap<string, number>): void;
 }
 
 export function newAuthMetrics(registry: Registry): AuthMetrics {
+  let readExpiries = (): ReadonlyMap<string, number> => new Map();
+  new Gauge({
+    name: "muninn_credential_expiry_timestamp_seconds",
+    help: "When a credential expires that was used in the last hour.",
+    labelNames: ["name"],
+    registers: [registry],
+    collect() {
+      this.reset();
+      for (const [name, timeMs] of readExpiries()) this.set({ name }, timeMs / 1000);
+    },
+  });
   return {
+    reportExpiries: (read) => {
+      readExpiries = read;
+    },
     failures: new Counter({
       name: "muninn_auth_failures_total",
-      help: "Requests rejected for their credential, by reason: missing, wrong, forbidden or busy.",
+      help: "Requests rejected for their credential, by reason: missing, wrong, expired, forbidden or busy.",
       labelNames: ["reason"],
       registers: [registry],
     }),

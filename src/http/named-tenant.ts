@@ -7,7 +7,7 @@ import { OpError } from "../base/errors.ts";
 import { ACCESS_RULES, type AccessRule } from "./access.ts";
 import { ALL_TENANTS, isOperator } from "./auth/credentials-file.ts";
 import type { HttpOptions } from "./options.ts";
-import { parseTenants, TENANT_HEADER } from "./tenancy.ts";
+import { parseNamedTenants, TENANT_HEADER } from "./tenancy.ts";
 
 /** Sets `request.seesAll` and `request.namedTenants`. Call once the credential is checked. */
 export function namedTenantRefusal(
@@ -33,7 +33,7 @@ export function namedTenantRefusal(
       "this path concerns the process or all tenants, and the request names a tenant; an operator sends it without the header X-Scope-OrgID",
     );
   }
-  const parsed = parseTenants(header, 0);
+  const parsed = parseNamedTenants(header, 0);
   if (parsed.kind === "missing")
     return new OpError("no-org-id", "no org id: X-Scope-OrgID is empty");
   if (parsed.kind === "invalid") return new OpError("invalid-tenant", parsed.message);

@@ -24,6 +24,7 @@ import type { FileSystem } from "../base/file-system.ts";
 import type { Logger } from "../base/logger.ts";
 import type { MemoryAccount, MemoryBudget } from "../base/memory-budget.ts";
 import { addressText } from "../base/network.ts";
+import { Watched } from "../base/watched.ts";
 import { alsoOnIpv6Loopback } from "../sys/ipv6-loopback.ts";
 import { type Access, changesState } from "./access.ts";
 import { ArrivingRequests } from "./arriving-requests.ts";
@@ -145,6 +146,8 @@ type AnswerListener = (request: FastifyRequest, answered: Answered) => void;
 export class HttpServer {
   /** Also for the certificates of other listeners of the process. */
   readonly files: FileWatcher;
+  /** Of the credentials in force; "" without them. */
+  readonly credentialsDigest = new Watched("");
   readonly #guard: AccessGuard | undefined;
   readonly #options: HttpOptions;
   readonly #logger: Logger;
@@ -269,7 +272,7 @@ export class HttpServer {
     await this.files.watch({
       setting: "auth.credentials_file",
       paths: [credentialsFile],
-      apply: ([text = ""]) => this.#guard?.load(text),
+      apply: ([text = ""]) => this.credentialsDigest.set(this.#guard?.load(text) ?? ""),
     });
   }
 

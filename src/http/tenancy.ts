@@ -8,6 +8,10 @@ import { OpError } from "../base/errors.ts";
 
 export const TENANT_HEADER = "x-scope-orgid";
 export const THANOS_TENANT_HEADER = "thanos-tenant";
+/** In a credential, and in the header of a read. */
+export const ALL_TENANTS = "*";
+/** Names the tenant whose ID is a star, as earlier releases stored it. */
+const ESCAPED_STAR = "\\*";
 const TENANT_SIZE_MAX_BYTES = 150;
 const ALLOWED = /^[A-Za-z0-9!\-_.*'()]+$/;
 const NOT_ALLOWED = /[^A-Za-z0-9!\-_.*'()]/u;
@@ -22,30 +26,54 @@ export type ParsedTenant =
   | { readonly kind: "missing" }
   | { readonly kind: "invalid"; readonly message: string };
 
-/** One tenant, from the value of the header. */
+/** The ID of one tenant, as it is stored. */
 export function parseTenant(value: string | undefined): ParsedTenant {
   if (value === undefined || value === "") return { kind: "missing" };
   const message = whyInvalid(value);
   return message === undefined ? { kind: "tenant", tenant: value } : { kind: "invalid", message };
 }
 
-/**
- * Several tenants, separated by "|", for reads: their names sorted, each once, and joined again, so that a question has one name whoever asks it.
- */
-export function parseTenants(value: string | undefined, tenantsMax: number): ParsedTenant {
-  if (value?.includes("|") !== true) return parseTenant(value);
-  const names = [...new Set(value.split("|"))].sort();
-  const parsed = names.map(parseTenant);
+/** One tenant as a user names it. Taken for an ID, a star would find nothing, and look like a success. */
+export function parseNamedTenant(value: string | undefined): ParsedTenant {
+  if (value !== ALL_TENANTS) return parseTenant(value === ESCAPED_STAR ? ALL_TENANTS : value);
+  const message = `name the tenant: "${ALL_TENANTS}" stands for all tenants only as the whole X-Scope-OrgID of a query, with -tenant-federation.enabled (a tenant with that ID is written ${ESCAPED_STAR})`;
+  return { kind: "invalid", message };
+}
+
+/** Several tenants as a user names them. */
+export function parseNamedTenants(value: string | undefined, tenantsMax: number): ParsedTenant {
+  return parseTenants(value, tenantsMax, parseNamedTenant);
+}
+
+/** Several tenants, separated by "|", for reads. */
+export function parseTenants(
+  value: string | undefined,
+  tenantsMax: number,
+  parse = parseTenant,
+): ParsedTenant {
+  if (value?.includes("|") !== true) return parse(value);
+  const parsed = [...new Set(value.split("|"))].sort().map((name) => parse(name));
   const fault = parsed.find(({ kind }) => kind !== "tenant");
   if (fault !== undefined) {
-    const isEmptyPart = fault.kind === "missing" && names.length > 1;
+    const isEmptyPart = fault.kind === "missing" && parsed.length > 1;
     return isEmptyPart ? { kind: "invalid", message: "one of the tenant IDs is empty" } : fault;
   }
+  return joinTenants(
+    parsed.flatMap((one) => (one.kind === "tenant" ? [one.tenant] : [])),
+    tenantsMax,
+  );
+}
+
+/** Sorted, so that a question has one name whoever asks it. `tenantsMax` 0: any number. */
+export function joinTenants(
+  names: readonly string[],
+  tenantsMax: number,
+): Exclude<ParsedTenant, { kind: "missing" }> {
   if (tenantsMax > 0 && names.length > tenantsMax) {
     const message = `too many tenants, max: ${tenantsMax}, actual: ${names.length}; the limit is set by -tenant-federation.max-tenants`;
     return { kind: "invalid", message };
   }
-  const tenant = names.join("|");
+  const tenant = names.toSorted().join("|");
   if (tenant.length <= TENANTS_SIZE_MAX_BYTES) return { kind: "tenant", tenant };
   const message = `the tenant IDs are too long together: max ${TENANTS_SIZE_MAX_BYTES} characters, got ${tenant.length}`;
   return { kind: "invalid", message };
@@ -84,7 +112,7 @@ export interface TenancyOptions {
 /** An onRequest hook that sets `request.tenant`, or refuses the request. */
 export function tenantHook(
   options: TenancyOptions,
-  parse: (value: string | undefined) => ParsedTenant = parseTenant,
+  parse: (value: string | undefined) => ParsedTenant = parseNamedTenant,
 ): TenantHook {
   if (!options.multitenancyEnabled) {
     return (request, _reply, done) => {
@@ -111,9 +139,4 @@ function noTenantText({ headers }: FastifyRequest): string {
   return headers[THANOS_TENANT_HEADER] === undefined
     ? "no org id: name the tenant in the header X-Scope-OrgID, or start the server with -auth.multitenancy-enabled=false"
     : "no org id: name the tenant in the header X-Scope-OrgID; THANOS-TENANT is not read";
-}
-
-/** The same for reads, which may name several tenants; `tenantsMax` 0: any number. */
-export function tenantsHook(options: TenancyOptions, tenantsMax: number): TenantHook {
-  return tenantHook(options, (value) => parseTenants(value, tenantsMax));
 }

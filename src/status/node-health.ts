@@ -3,6 +3,7 @@
 import type { ProcessMemory } from "../base/process-memory.ts";
 import { withTtlCache } from "../base/ttl-cache.ts";
 import type { ObjectStorage } from "../bucket/object-storage.ts";
+import type { Cluster } from "../cluster/cluster.ts";
 import { instanceId } from "../cluster/ring-names.ts";
 import type { Rings } from "../cluster/rings.ts";
 import type { Rpc } from "../cluster/rpc.ts";
@@ -29,6 +30,7 @@ const CLOCKS_FRESH_MS = 15_000;
 export interface HealthParts {
   readonly http: HttpServer;
   readonly limits: Overrides;
+  readonly cluster: Pick<Cluster, "fileVersions">;
   readonly rings: Pick<Rings, "distributor" | "all">;
   readonly rpc: Rpc;
   readonly distributor?: Distributor;
@@ -132,6 +134,7 @@ export class NodeHealth implements HealthSource {
         oldestUnshippedMs: ingester?.oldestUnshippedMs,
       },
       reloadFailures: [...http.files.failures, ...runtimeFileFailures(limits)],
+      fileDifferences: this.#parts.cluster.fileVersions.differences(),
       exposure: http.exposure,
     };
   }

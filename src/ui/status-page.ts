@@ -7,6 +7,7 @@ import { browserClockNotice, clockCheck } from "./clock-check.ts";
 import type { ClusterSources } from "./cluster/cluster-pages.ts";
 import { CONFIGURATION_LINKS } from "./configuration-page.ts";
 import { type ConnectHelpData, connectHelp } from "./connect-help.ts";
+import { filesCheck } from "./files-check.ts";
 import { formatBytes, formatCount, formatDuration, formatSome } from "./format.ts";
 import { type HealthCheck, healthChecks, worstTone } from "./health-checks.ts";
 import { type Html, html } from "./html.ts";
@@ -118,7 +119,14 @@ const READY_TEXTS: Readonly<Record<Tone, string>> = {
 /** The process is as well as the worst of its checks and rings. */
 function judge(data: StatusPageData): { tone: Tone; checks: HealthCheck[]; problems: string[] } {
   const { health, readiness, cluster } = data;
-  const checks = health === undefined ? [] : [...healthChecks(health, data), clockCheck(health)];
+  const checks =
+    health === undefined
+      ? []
+      : [
+          ...healthChecks(health, data),
+          clockCheck(health),
+          ...(health.fileDifferences ?? []).map(filesCheck),
+        ];
   const findings: Pick<HealthCheck, "tone" | "problem">[] = [
     { tone: readiness.isReady ? "good" : "bad" },
     ...checks,

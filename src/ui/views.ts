@@ -65,6 +65,13 @@ export interface ClockOffset {
   readonly offsetMs: number;
 }
 
+export interface FileDifference {
+  readonly setting: string;
+  /** The members that share a version, the largest group first. */
+  readonly groups: readonly { readonly names: readonly string[]; readonly hasFile: boolean }[];
+  readonly forMs: number;
+}
+
 export interface MemoryView {
   readonly limitBytes: number;
   readonly capacityBytes: number;
@@ -105,6 +112,8 @@ export interface HealthView {
     | undefined;
   /** Credentials, certificates and runtime files that are not in force as they are on disk. */
   readonly reloadFailures: readonly string[];
+  /** Files that the members have in different versions. */
+  readonly fileDifferences?: readonly FileDifference[];
   /** The warning about an unprotected port, if there is one. */
   readonly exposure: string | undefined;
 }

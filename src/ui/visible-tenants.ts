@@ -2,7 +2,7 @@
 import type { FastifyRequest } from "fastify";
 import { OpError } from "../base/errors.ts";
 import { requestParameters } from "../http/parameters.ts";
-import { parseTenant } from "../http/tenancy.ts";
+import { parseNamedTenant, parseTenant } from "../http/tenancy.ts";
 import { ownsAll } from "../query/tenants.ts";
 
 /** A query across several tenants is visible only with all of them. */
@@ -17,7 +17,8 @@ export function visibleTenants({ namedTenants }: FastifyRequest): (tenant: strin
 export function chosenTenant(request: FastifyRequest): string | undefined {
   const { namedTenants = [] } = request;
   const only = namedTenants.length === 1 ? namedTenants[0] : undefined;
-  const parsed = parseTenant(requestParameters(request).get("tenant") || only);
+  const named = requestParameters(request).get("tenant");
+  const parsed = named ? parseNamedTenant(named) : parseTenant(only);
   if (parsed.kind === "missing") return undefined;
   if (parsed.kind === "invalid") throw new OpError("invalid-tenant", parsed.message);
   if (visibleTenants(request)(parsed.tenant)) return parsed.tenant;

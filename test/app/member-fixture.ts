@@ -27,6 +27,7 @@ export interface MemberOptions {
   readonly ingesterClient?: Config["ingesterClient"];
   readonly disk?: FileSystem;
   readonly credentialsFile?: string;
+  readonly config?: Partial<Config>;
 }
 
 /** Ports of HTTP and RPC are real, and chosen by the system; gossip is simulated. */
@@ -52,6 +53,7 @@ export function member(id: string, target: Config["target"], options: MemberOpti
     queryFrontend: { ...queryFrontend, ...options.queryFrontend },
     ring: { ...ring, instanceId: id, replicationFactor },
     auth: { ...auth, multitenancyEnabled: multitenancy, credentialsFile },
+    ...options.config,
   };
   const bucket = BUCKETS.get(network) ?? new MemoryBucket(clock);
   BUCKETS.set(network, bucket);

@@ -78,6 +78,29 @@ test("a credential for one tenant need not name it; one for several must", async
   );
 });
 
+test("an expired credential gets a 401 that says so, and only with its secret", async (t) => {
+  const { push, write, clock, registry } = await start(t);
+  const expires = new Date(clock.nowMs() + 60_000).toISOString().replace(/\.\d+/, "");
+  await write([WRITER, ROOT, PERSON].map((one) => ({ ...one, expires })));
+  await clock.advance(RELOAD_MS);
+  const person = basic("person", "pass:wörd");
+  assert.deepEqual([await push(bearer("writer")), await push(person)], ["200 a", "200 a"]);
+  const metric = await registry
+    .getSingleMetric("muninn_credential_expiry_timestamp_seconds")
+    ?.get();
+  assert.deepEqual(
+    metric?.values.map(({ labels, value }) => [labels["name"], value * 1000]),
+    ["writer", "person"].map((name) => [name, Date.parse(expires)]),
+  );
+  await clock.advance(60_000);
+  assert.equal(await push(bearer("writer")), `401 the credential "writer" expired at ${expires}`);
+  assert.equal(await push(person), `401 the credential "person" expired at ${expires}`);
+  assert.match(await push(basic("person", "guess")), /^401 the token, .* is wrong/);
+  await write([{ ...PERSON, expires }, PERSON]);
+  await clock.advance(RELOAD_MS);
+  assert.equal(await push(person), "200 a");
+});
+
 test("a tenant header may be repeated, but not with another value", async (t) => {
   const { port } = await start(t);
   const push = async (name: string, tenants: string[]): Promise<string> => {
@@ -246,7 +269,8 @@ test("a fault in the file is named with its line, and no secret is repeated", ()
     /^line 5: .*"write"\|"read"\|"rules"\|"admin"/,
   );
   check(`${hash}    scopes: [read]`, /^line 2: credentials\[0\].tenants/);
-  check(`${hash}${rest}    expires: never`, /"expires"/);
+  check(`${hash}${rest}    until: never`, /"until"/);
+  check(`${hash}${rest}    expires: never`, /^line 6: .*expires: must be like/);
   check(`${hash}${rest}  - name: b\n${hash}${rest}`, /^line 7: .*the same token/);
   const [parsed] = parseCredentials(`credentials:\n  - name: a\n${hash}${rest}`);
   assert.deepEqual(parsed?.tenants, new Set(["007"]));

@@ -7,7 +7,7 @@ import { type QueryRouteDependencies, registerQueryRoutes } from "../../src/api/
 import { SeededRandom } from "../../src/base/random.ts";
 import { MemoryCache } from "../../src/cache/memory-cache.ts";
 import { defaultConfig } from "../../src/config/defaults.ts";
-import { tenantsHook } from "../../src/http/tenancy.ts";
+import { readersHook } from "../../src/http/any-tenant.ts";
 import type { Limits } from "../../src/model/limits.ts";
 import { QuerierComponent, type QuerierComponentOptions } from "../../src/querier/component.ts";
 import { RingStatistics } from "../../src/querier/sources/ingesters/ring-statistics.ts";
@@ -85,7 +85,14 @@ export function serveQueryApi(
     },
     recorder: { record: () => undefined, known: () => Promise.reject(new Error("no recorder")) },
     metrics: queryApiMetrics(http.registry),
-    onRequest: [tenantsHook({ multitenancyEnabled: true, noAuthTenant: "" }, 3)],
+    onRequest: [
+      readersHook({
+        multitenancyEnabled: true,
+        noAuthTenant: "",
+        tenantsMax: 3,
+        storedTenants: async () => [],
+      }),
+    ],
     ...parts,
   };
   const prometheusPrefix = "/prometheus";

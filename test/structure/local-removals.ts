@@ -17,7 +17,7 @@ const OTHERS: Readonly<Record<string, string>> = {
   "src/store-gateway/stored-blocks.ts": "a store-gateway's index headers",
   "src/replication/token-writer.ts": "its tokens file",
   "src/cli/tool/block/rewrite.ts": "its own output",
-  "src/cli/tool/credential.ts": "the file that it edits",
+  "src/cli/tool/credential/credential.ts": "the file that it edits",
 };
 
 const ANYWHERE = [

@@ -7,6 +7,7 @@ export interface TestCredential {
   readonly selectors?: readonly string[];
   /** Absent: the hash of `tokenOf(name)`. */
   readonly hash?: string;
+  readonly expires?: string;
 }
 
 export function tokenOf(name: string): string {

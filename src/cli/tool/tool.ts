@@ -10,7 +10,7 @@ const TOOL_HELP = `Usage: muninn tool <name> [flags]
   bucket    list, verify and mark the blocks in object storage
   config    check configuration and runtime files without starting anything
   rules     check and test rule files, sync them to a tenant, or backfill recording rules
-  credential  generate a token and its hash for -auth.credentials-file
+  credential  add, list, revoke and expire the tokens of -auth.credentials-file
 
 Run a tool with --help for details.`;
 
@@ -48,7 +48,10 @@ const TOOLS = new Map<string, () => Promise<Tool>>([
   [
     "credential",
     () =>
-      import("./credential.ts").then((m) => ({ help: m.CREDENTIAL_HELP, run: m.credentialTool })),
+      import("./credential/credential.ts").then((m) => ({
+        help: m.CREDENTIAL_HELP,
+        run: m.credentialTool,
+      })),
   ],
 ]);
 

@@ -3,16 +3,25 @@ import type { FastifyReply, FastifyRequest } from "fastify";
 import type { Clock } from "../../base/clock.ts";
 import { OpError } from "../../base/errors.ts";
 import type { Logger } from "../../base/logger.ts";
+import { secondText } from "../../base/time-text.ts";
 import { ACCESS_RULES, type AccessRule } from "../access.ts";
 import type { AuthMetrics } from "../metrics.ts";
 import { TENANT_HEADER, type TenancyOptions } from "../tenancy.ts";
-import { Authenticator, type Identity } from "./authenticator.ts";
-import { ALL_TENANTS, type Caller, isOperator, parseCredentials } from "./credentials-file.ts";
+import { Authenticator, type Holder, type Identity } from "./authenticator.ts";
+import {
+  ALL_TENANTS,
+  type Caller,
+  credentialsDigest,
+  isOperator,
+  parseCredentials,
+} from "./credentials-file.ts";
 
 type Done = (error?: Error) => void;
 
 /** Log lines are written synchronously: a flood of wrong passwords gets one line per period. */
 const WRONG_LOG_PERIOD_MS = 10_000;
+/** A credential is in use for this long after a request. */
+const IN_USE_MS = 3_600_000;
 const CHALLENGES = ['Basic realm="Muninn", charset="UTF-8"', 'Bearer realm="Muninn"'];
 
 export interface AccessGuardDependencies {
@@ -25,6 +34,8 @@ export class AccessGuard {
   readonly #tenancy: TenancyOptions;
   readonly #deps: AccessGuardDependencies;
   readonly #authenticator: Authenticator;
+  /** When each credential with an expiry was last used, since the file was loaded. */
+  readonly #usedMs = new Map<Holder, number>();
   #wrongLoggedMs = Number.NEGATIVE_INFINITY;
   #wrongCount = 0;
 
@@ -33,11 +44,26 @@ export class AccessGuard {
     this.#tenancy = tenancy;
     this.#deps = deps;
     this.#authenticator = new Authenticator(deps.clock);
+    deps.metrics.reportExpiries(() => this.#expiriesInUse());
   }
 
-  /** Takes the text of the credentials file. Throws, and changes nothing, if it is invalid. */
-  load(text: string): void {
-    this.#authenticator.replace(parseCredentials(text));
+  /** Takes the text of the credentials file, and returns its digest. Throws, and changes nothing, if it is invalid. */
+  load(text: string): string {
+    const credentials = parseCredentials(text);
+    this.#authenticator.replace(credentials);
+    this.#usedMs.clear();
+    return credentialsDigest(credentials);
+  }
+
+  /** The first expiry of each name. A token that its client has replaced may expire unnoticed. */
+  #expiriesInUse(): Map<string, number> {
+    const nowMs = this.#deps.clock.nowMs();
+    const expiries = new Map<string, number>();
+    for (const [{ name, expiresMs }, usedMs] of this.#usedMs) {
+      if (nowMs - usedMs < IN_USE_MS)
+        expiries.set(name, Math.min(expiresMs, expiries.get(name) ?? Infinity));
+    }
+    return expiries;
   }
 
   /** An onRequest hook. Sets `request.caller`. */
@@ -55,6 +81,12 @@ export class AccessGuard {
   #refusal(identity: Identity, request: FastifyRequest, reply: FastifyReply): OpError | undefined {
     const { failures } = this.#deps.metrics;
     if (typeof identity === "object") {
+      if (this.#hasExpired(identity)) {
+        failures.inc({ reason: "expired" });
+        void reply.header("www-authenticate", CHALLENGES);
+        const text = `the credential "${identity.name}" expired at ${secondText(identity.expiresMs)}`;
+        return new OpError("unauthenticated", text);
+      }
       request.caller = identity;
       const reason = this.#whyForbidden(identity, request);
       if (reason === undefined) return undefined;
@@ -76,6 +108,14 @@ export class AccessGuard {
     );
   }
 
+  /** Also notes the use. */
+  #hasExpired(holder: Holder): boolean {
+    if (holder.expiresMs === Infinity) return false;
+    const nowMs = this.#deps.clock.nowMs();
+    this.#usedMs.set(holder, nowMs);
+    return nowMs >= holder.expiresMs;
+  }
+
   #whyForbidden(caller: Caller, request: FastifyRequest): string | undefined {
     if (request.is404) return undefined;
     const { access } = request.routeOptions.config;
@@ -95,9 +135,11 @@ export class AccessGuard {
   }
 
   /** A credential for one tenant need not name it: the header is filled in for the route. */
-  #tenantsOf({ tenants }: Caller, { headers }: FastifyRequest): string[] {
+  #tenantsOf({ tenants }: Caller, { headers, routeOptions }: FastifyRequest): string[] {
     if (!this.#tenancy.multitenancyEnabled) return [this.#tenancy.noAuthTenant];
     const named = headers[TENANT_HEADER]?.toString() ?? "";
+    // The route replaces it by the credential's tenants, or refuses it.
+    if (named === ALL_TENANTS && routeOptions.config.access === "read") return [];
     if (named !== "") return named.split("|");
     if (tenants.size === 1) [headers[TENANT_HEADER]] = tenants;
     return [];

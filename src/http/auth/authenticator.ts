@@ -1,13 +1,16 @@
 /** Finds the caller of a request by its Authorization header. */
 import type { Clock } from "../../base/clock.ts";
-import type { Caller, Credential } from "./credentials-file.ts";
+import type { Credential } from "./credentials-file.ts";
 import { PasswordChecks } from "./password-checks.ts";
 import { digestOf, type PasswordHash } from "./secret-hash.ts";
 
-/** "busy": the password could not be checked now. */
-export type Identity = Caller | "missing" | "wrong" | "busy";
+/** The owner of a right secret, which may have expired. */
+export type Holder = Omit<Credential, "hash">;
 
-interface PasswordCredential extends Caller {
+/** "busy": the password could not be checked now. */
+export type Identity = Holder | "missing" | "wrong" | "busy";
+
+interface PasswordCredential extends Holder {
   readonly hash: PasswordHash;
 }
 
@@ -15,18 +18,20 @@ const HEADER_LENGTH_MAX = 4096;
 const AUTHORIZATION = /^(basic|bearer) +(\S+)$/i;
 
 export class Authenticator {
+  readonly #clock: Clock;
   readonly #checks: PasswordChecks;
   /** By digest, so the time of a lookup tells nothing about a token. */
-  #tokens = new Map<string, Caller>();
+  #tokens = new Map<string, Holder>();
   /** By name. A name has several while its password is being rotated. */
   #passwords = new Map<string, PasswordCredential[]>();
 
   constructor(clock: Clock) {
+    this.#clock = clock;
     this.#checks = new PasswordChecks(clock);
   }
 
   replace(credentials: readonly Credential[]): void {
-    const tokens = new Map<string, Caller>();
+    const tokens = new Map<string, Holder>();
     const passwords = new Map<string, PasswordCredential[]>();
     for (const { hash, ...caller } of credentials) {
       if (hash.kind === "sha256") {
@@ -61,12 +66,14 @@ export class Authenticator {
 
   #byPassword(name: string, password: string): Identity | Promise<Identity> {
     const candidates = this.#passwords.get(name) ?? [];
-    const known = candidates.find(({ hash }) => this.#checks.isKnownRight(password, hash));
-    if (known !== undefined) return known;
+    const known = candidates.filter(({ hash }) => this.#checks.isKnownRight(password, hash));
+    // An expired entry comes last, because the same password may have been added again.
+    const valid = known.find(({ expiresMs }) => expiresMs > this.#clock.nowMs());
+    if (valid !== undefined) return valid;
     const results = candidates.map(({ hash }) => this.#checks.check(password, hash));
     const running = results.find((result) => result instanceof Promise);
     // Asks again afterwards: the file may have changed meanwhile.
     if (running !== undefined) return running.then(() => this.#byPassword(name, password));
-    return results.includes("busy") ? "busy" : "wrong";
+    return results.includes("busy") ? "busy" : (known[0] ?? "wrong");
   }
 }

@@ -10,15 +10,17 @@ import {
   withoutLoneCr,
   yamlErrorText,
 } from "../../base/file-text.ts";
+import { shortDigest } from "../../base/short-digest.ts";
 import { expandYaml } from "../../base/yaml-expand.ts";
 import { SETTINGS_FILE, settingsSizeProblem } from "../../base/yaml-tokens.ts";
 import { joinedSelectors, type Selectors } from "../../model/label-policy.ts";
 import { parseAnySelector } from "../../promql/syntax/series-selector.ts";
 import { SCOPES, type Scope } from "../access.ts";
-import { parseTenant } from "../tenancy.ts";
-import { digestOf, type SecretHash, tryParseHash } from "./secret-hash.ts";
+import { ALL_TENANTS, parseTenant } from "../tenancy.ts";
+import { parseTimeMs } from "../time-parameter.ts";
+import { digestOf, idOf, type SecretHash, tryParseHash } from "./secret-hash.ts";
 
-export const ALL_TENANTS = "*";
+export { ALL_TENANTS };
 
 export interface Caller {
   readonly name: string;
@@ -31,11 +33,34 @@ export interface Caller {
 
 export interface Credential extends Caller {
   readonly hash: SecretHash;
+  /** As the file has them. */
+  readonly selectorTexts: readonly string[];
+  /** Infinity: never. */
+  readonly expiresMs: number;
 }
 
 /** May open the status pages. */
 export function isOperator({ scopes, tenants }: Caller): boolean {
   return scopes.has("admin") && tenants.has(ALL_TENANTS);
+}
+
+/** An RFC 3339 time, or a date, which stands for its start in UTC. */
+export function parseExpiryMs(text: string): number | undefined {
+  if (!/^\d{4}-/.test(text)) return undefined;
+  return parseTimeMs(text.includes("T") ? text : `${text}T00:00:00Z`);
+}
+
+/** Equal for files that admit the same requests, whatever their comments and order. */
+export function credentialsDigest(credentials: readonly Credential[]): string {
+  const entries = credentials.map(({ name, hash, tenants, scopes, selectorTexts, expiresMs }) =>
+    JSON.stringify([
+      name,
+      idOf(hash),
+      expiresMs,
+      [tenants, scopes, selectorTexts].map((list) => [...list].sort()),
+    ]),
+  );
+  return shortDigest(entries.sort());
 }
 
 const EMPTY_DIGEST = digestOf("");
@@ -63,12 +88,22 @@ const SELECTOR = z
   .string({ error: `must be a selector in quotes, such as '{namespace="a"}'` })
   .transform((text, context) => {
     try {
-      return parseAnySelector(text, (reason) => new Error(reason));
+      return { text, parsed: parseAnySelector(text, (reason) => new Error(reason)) };
     } catch (error) {
       context.addIssue({ code: "custom", message: errorMessage(error) });
       return z.NEVER;
     }
   });
+
+const EXPIRY = z.string().transform((text, context) => {
+  const timeMs = parseExpiryMs(text);
+  if (timeMs !== undefined) return timeMs;
+  context.addIssue({
+    code: "custom",
+    message: "must be like 2030-01-31 or 2030-01-31T12:00:00Z, or be left out",
+  });
+  return z.NEVER;
+});
 
 const FILE = z.strictObject({
   credentials: z.array(
@@ -78,6 +113,7 @@ const FILE = z.strictObject({
       tenants: z.array(TENANT).min(1, `must name a tenant, or "${ALL_TENANTS}" for all`),
       scopes: z.array(z.enum(SCOPES)).min(1, `must name at least one of ${SCOPES.join(", ")}`),
       selectors: z.array(SELECTOR).min(1, "must have a selector, or be left out").optional(),
+      expires: EXPIRY.default(Infinity),
     }),
   ),
 });
@@ -133,19 +169,29 @@ function parse(text: string): Credential[] {
     throw faultAt(issue?.path ?? [], issue?.message ?? "is invalid");
   }
   const digests = new Set<string>();
-  return parsed.data.credentials.map(({ name, hash, tenants, scopes, selectors }, index) => {
-    if (hash.kind === "sha256") {
-      if (digests.has(hash.digest)) {
-        throw faultAt(["credentials", index, "hash"], "an earlier credential has the same token");
+  return parsed.data.credentials.map(
+    ({ name, hash, tenants, scopes, selectors, expires }, index) => {
+      if (hash.kind === "sha256") {
+        if (digests.has(hash.digest)) {
+          throw faultAt(["credentials", index, "hash"], "an earlier credential has the same token");
+        }
+        digests.add(hash.digest);
       }
-      digests.add(hash.digest);
-    }
-    const credential = { name, hash, tenants: new Set(tenants), scopes: new Set(scopes) };
-    if (selectors === undefined) return credential;
-    if (scopes.some((scope) => scope !== "read")) {
-      const message = "selectors limit only reads, so other scopes need a credential of their own";
-      throw faultAt(["credentials", index, "scopes"], message);
-    }
-    return { ...credential, selectors: joinedSelectors(selectors) };
-  });
+      const credential = {
+        name,
+        hash,
+        tenants: new Set(tenants),
+        scopes: new Set(scopes),
+        selectorTexts: selectors?.map(({ text }) => text) ?? [],
+        expiresMs: expires,
+      };
+      if (selectors === undefined) return credential;
+      if (scopes.some((scope) => scope !== "read")) {
+        const message =
+          "selectors limit only reads, so other scopes need a credential of their own";
+        throw faultAt(["credentials", index, "scopes"], message);
+      }
+      return { ...credential, selectors: joinedSelectors(selectors.map(({ parsed }) => parsed)) };
+    },
+  );
 }

@@ -47,6 +47,14 @@ export function tryParseHash(text: string): SecretHash | undefined {
   };
 }
 
+/** Tells entries apart, and gives nothing to test a guess against: a password's is from its salt, and a token cannot be guessed. */
+export function idOf(secret: SecretHash): string {
+  return (secret.kind === "sha256" ? secret.digest : hash("sha256", secret.salt, "hex")).slice(
+    0,
+    8,
+  );
+}
+
 export function digestOf(secret: string): string {
   return hash("sha256", secret, "hex");
 }

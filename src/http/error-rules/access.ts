@@ -5,7 +5,7 @@ export const ACCESS_ERROR_RULES: Readonly<Record<string, ErrorRule>> = {
   unauthenticated: rule(
     401,
     "bad_data",
-    "The request has no credential, or one that is not in `-auth.credentials-file`.",
+    "The request has no credential, one that has expired, or one that is not in `-auth.credentials-file`.",
     "debug",
   ),
   forbidden: rule(

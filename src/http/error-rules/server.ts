@@ -11,7 +11,12 @@ export const SERVER_ERROR_RULES: Readonly<Record<string, ErrorRule>> = {
   "invalid-tenant": rule(
     400,
     "bad_data",
-    "The tenant ID is invalid. Allowed are letters, digits and `!-_.*'()`, at most 150 bytes, not `.` or `..`, one tenant only.",
+    "The tenant ID is invalid. Allowed are letters, digits and `!-_.*'()`, at most 150 bytes, not `.` or `..`, one tenant only. `*` is for queries only, and within `-tenant-federation.max-tenants`.",
+  ),
+  "tenants-unlisted": rule(
+    503,
+    "unavailable",
+    "A query with `X-Scope-OrgID: *` could miss a tenant, because ingesters or the bucket do not respond. Retry, or name the tenants.",
   ),
   "body-too-large": rule(
     413,

@@ -82,7 +82,8 @@ export class Admission {
 /** The caller has already enforced the limit on the number of tenants. */
 export function tenantOf(text: string | undefined, mayBeSeveral = false): string | OpError {
   const parsed = mayBeSeveral ? parseTenants(text, 0) : parseTenant(text);
-  if (parsed.kind === "tenant") return parsed.tenant;
+  // As it was sent: "a|a" is federated, and "a" is not.
+  if (parsed.kind === "tenant") return text ?? parsed.tenant;
   if (parsed.kind === "missing") return new OpError("no-org-id", "no org id");
   return new OpError("invalid-tenant", parsed.message);
 }

@@ -33,6 +33,8 @@ export function checkSources(
     throw refusal(group, `${sources.size} source_tenants exceed -tenant-federation.max-tenants`);
   }
   for (const source of sources) {
+    if (source === ALL_TENANTS)
+      throw refusal(group, `source_tenants: name each tenant, not "${source}"`);
     const parsed = parseTenant(source);
     if (parsed.kind === "invalid") throw refusal(group, `source_tenants: ${parsed.message}`);
     if (caller === undefined) continue;

@@ -8,7 +8,7 @@ import type { DeletedIntervals } from "../../blocks/deletions/deleted-intervals.
 import type { KnownDeletions } from "../../blocks/deletions/known-deletions.ts";
 import { isDeletionWarning } from "../../blocks/deletions/known-deletions.ts";
 import { answerFor } from "../../http/errors.ts";
-import { parseTenant } from "../../http/tenancy.ts";
+import { ALL_TENANTS, parseTenant } from "../../http/tenancy.ts";
 import { CUSTOM_BUCKETS_SCHEMA, type Histogram } from "../../model/histogram.ts";
 import { formatLabels, type Labels, labelValue, METRIC_NAME } from "../../model/labels.ts";
 import type { Limits, LimitsSource } from "../../model/limits.ts";
@@ -154,7 +154,9 @@ export class LiveIo implements RuleIo {
   #sourceOf({ tenant, group: { sourceTenants } }: StoredGroup): string {
     if (sourceTenants.length === 0) return tenant;
     if (!this.#options.federationEnabled) throw new OpError("execution", FEDERATION_OFF);
-    const invalid = sourceTenants.find((name) => parseTenant(name).kind !== "tenant");
+    const invalid = sourceTenants.find(
+      (name) => name === ALL_TENANTS || parseTenant(name).kind !== "tenant",
+    );
     if (invalid !== undefined) {
       throw new OpError("execution", `the source tenant ${JSON.stringify(invalid)} is invalid`);
     }

@@ -65,3 +65,96 @@ test("a wrong flag is named, and a file of another kind is left alone", async ()
   });
   assert.equal(Buffer.from(await disk.readFile("/file")).toString(), "target: all\n");
 });
+
+async function fileWith(text: string) {
+  const disk = new MemoryFileSystem();
+  await disk.writeFileAtomic("/file", Buffer.from(text));
+  const read = async (): Promise<string> => Buffer.from(await disk.readFile("/file")).toString();
+  const listed = async () => JSON.parse((await run(disk, "list --file=/file --json")).out);
+  return { disk, read, listed };
+}
+
+const COMMENTED = `# The file.
+credentials:
+  # Team A.
+  - &first
+    name: a
+    hash: sha256:${"a".repeat(64)}
+    tenants: &both [a, b]
+    scopes: [read]
+  # Team B.
+  - name: b # Ask Operations.
+    hash: sha256:${"b".repeat(64)}
+    tenants: *both
+    scopes: [write]
+
+  # Team C.
+  - <<: *first
+    name: c
+    hash: sha256:${"c".repeat(64)}
+# The end.
+`;
+
+test("revoke and expire keep the comments, and change no other entry", async () => {
+  for (const order of ["abc", "cba", "bac"]) {
+    const { disk, read, listed } = await fileWith(COMMENTED);
+    let left: { name: string }[] = await listed();
+    for (const name of order) {
+      await run(disk, `expire --file=/file --name=${name} --expires=2999-01-31`);
+      const expires = "2999-01-31T00:00:00Z";
+      assert.deepEqual(
+        await listed(),
+        left.map((one) => (one.name === name ? { ...one, expires } : one)),
+      );
+      await run(disk, `revoke --file=/file --name=${name}`);
+      left = left.filter((one) => one.name !== name);
+      assert.deepEqual(await listed(), left);
+      assert.match(await read(), /# The file.*# Team A.*# Team B.*# Team C.*# The end/s);
+      assert.equal(
+        (await read()).includes("# Ask Operations."),
+        left.some((one) => one.name === "b"),
+      );
+    }
+  }
+});
+
+test("revoke never guesses among the entries of a name", async () => {
+  const { disk, read, listed } = await fileWith("");
+  const add = () => run(disk, "add --file=/file --name=p --tenants=a --scopes=read");
+  const tokens = [await add(), await add(), await add()].map(({ out }) => `Bearer ${out}`);
+  const valid = async () => {
+    const file = await read();
+    return Promise.all(tokens.map(async (token) => (await callerOf(file, token)) !== "wrong"));
+  };
+  await assert.rejects(run(disk, "revoke --file=/file --name=p"), /3 entries match.*\nID +NAME/);
+  await assert.rejects(
+    run(disk, "revoke --file=/file --name=q"),
+    /no such entry; nothing was changed/,
+  );
+  await assert.rejects(run(disk, "revoke --file=/none --name=p"), /--file: /);
+  await run(disk, `revoke --file=/file --id=${(await listed())[1].id}`);
+  assert.deepEqual(await valid(), [true, false, true]);
+  await run(disk, "revoke --file=/file --name=p --older");
+  await assert.rejects(run(disk, "revoke --file=/file --name=p --older"), /only one entry/);
+  assert.deepEqual(await valid(), [false, false, true]);
+});
+
+test("--expires and --selector are written only when given, and checked", async () => {
+  const { disk, read, listed } = await fileWith("");
+  const add = "--file=/file --name=p --tenants=a --scopes=read";
+  await run(disk, add);
+  assert.doesNotMatch(await read(), /expires|selectors/);
+  await run(disk, `${add} --expires=90d --selector={namespace="a",b!="c"} --selector=up`);
+  const [, { id, expires, selectors }] = await listed();
+  assert.equal(Date.parse(expires), new TestClock().nowMs() + 90 * 86_400_000);
+  assert.deepEqual(selectors, ['{namespace="a",b!="c"}', "up"]);
+  assert.match(
+    (await run(disk, "list --file=/file")).out,
+    /p +token +a +read +\S+Z +\{.*\} or up$/,
+  );
+  await run(disk, `expire --file=/file --id=${id} --expires=never`);
+  assert.doesNotMatch(await read(), /expires/);
+  await assert.rejects(run(disk, `${add} --selector={a`), /^CommandError: --selector: /);
+  await assert.rejects(run(disk, `${add} --expires=2999-02-30`), /write it like 90d/);
+  await assert.rejects(run(disk, `${add} --expires=2001-01-01`), /not in the future/);
+});

@@ -46,7 +46,8 @@ function cluster(silent: readonly string[], settings: Partial<ClusterSettings> =
   const instances = grow({ count: 5 }).map((one) =>
     silent.includes(one.id) ? { ...one, heartbeatMs: NOW_MS - HOUR } : one,
   );
-  return new SimulatedMembers({ instances, ...settings });
+  const others = { distributor: instances, ruler: instances, sidecar: instances };
+  return new SimulatedMembers({ instances, others, ...settings });
 }
 
 test("list has a row for each instance", async () => {
@@ -102,6 +103,74 @@ test("evict takes a dead instance out and waits until all members know", async (
   assert.match(out, /i-003 is out of the ring, as seen by http:\/\/a, http:\/\/b/);
   assert.ok(!members.knows("a", "i-003") && !members.knows("b", "i-003"));
   assert.ok(members.clock.nowMs() - NOW_MS >= 3000, "it waited for b");
+});
+
+test("evict clears every ring of the dead process, but no sidecar and no live namesake", async () => {
+  const [live = assert.fail(), other = assert.fail()] = grow({ count: 2 });
+  const dead = { ...live, id: "i-003", address: "i-003.example:9095", heartbeatMs: NOW_MS - HOUR };
+  const members = cluster(["i-003"], {
+    others: {
+      distributor: [dead, other],
+      compactor: [{ ...dead, id: "its-compactor" }],
+      querier: [{ ...live, id: "i-003" }],
+      sidecar: [dead],
+    },
+  });
+  const { code, out } = await run(members, "ring evict --instance-id=i-003");
+  assert.equal(code, 0, out);
+  assert.match(out, /also in the compactor ring: its-compactor/);
+  const rings = ["ingester", "distributor", "querier", "sidecar"];
+  assert.deepEqual(
+    rings.filter((name) => members.knows("a", "i-003", name)),
+    ["querier", "sidecar"],
+  );
+  assert.ok(!members.knows("a", "its-compactor", "compactor"));
+  assert.ok(members.knows("a", other.id, "distributor"));
+});
+
+test("evict clears the other rings after the ingester has gone, and only a named ring", async () => {
+  const members = cluster(["i-003"]);
+  await run(members, "ring evict --instance-id=i-003 --ring-name=ingester");
+  assert.ok(members.knows("a", "i-003", "ruler"));
+  assert.equal((await run(members, "ring evict --instance-id=i-003")).code, 0);
+  assert.ok(!members.knows("a", "i-003", "ruler") && !members.knows("a", "i-003", "distributor"));
+});
+
+test("wait outlasts a restart, a replay and repair, with its token", async () => {
+  const members = cluster([]);
+  const { clock } = members;
+  members.down.add("a");
+  members.notReady = "replaying WAL";
+  clock.after(11_000, () => members.down.clear());
+  clock.after(22_000, () => {
+    members.notReady = undefined;
+    members.restart = { verdict: "wait", reasons: ["i-000 is catching up (40%)"] };
+  });
+  clock.after(33_000, () => (members.restart = { verdict: "safe", reasons: [] }));
+  const { code, err } = await run(members, "ring wait", {
+    MUNINN_URL: "http://a",
+    MUNINN_TOKEN: "t",
+  });
+  assert.equal(code, 0);
+  assert.match(err, /ECONNREFUSED.*is not ready: replaying WAL\n.*catching up \(40%\)/s);
+  assert.ok(clock.nowMs() - NOW_MS >= 33_000);
+  assert.ok(members.requests.every(({ headers }) => headers?.["authorization"] === "Bearer t"));
+});
+
+test("wait ends at its deadline, when waiting cannot help, and at once on a 401", async () => {
+  const members = cluster([]);
+  members.restart = { verdict: "wait", reasons: ["i-003 is down"] };
+  const late = await run(members, "ring wait --timeout=20s");
+  assert.deepEqual(
+    [late.code, late.out],
+    [1, 'gave up after 20s (--timeout):\n  http://a says "wait": i-003 is down'],
+  );
+  members.restart = { verdict: "never", reasons: ["this is a single process"] };
+  const never = await run(members, "ring wait --json");
+  assert.deepEqual([never.code, JSON.parse(never.out).outcome], [1, "not-safe"]);
+  assert.equal((await run(members, "ring wait --ready")).code, 0);
+  members.request = async ({ url }) => ({ status: url.endsWith("/ready") ? 200 : 401, body: "no" });
+  await assert.rejects(run(members, "ring wait"), /401 no .*--token-file or MUNINN_TOKEN/);
 });
 
 test("evict says which members do not know after the timeout", async () => {
@@ -357,7 +426,7 @@ test("a sidecar that has stopped is unhealthy, as on its page", async () => {
     ...one,
     serving: i === 0,
   }));
-  const members = new SimulatedMembers({ instances });
+  const members = new SimulatedMembers({ instances: [], others: { sidecar: instances } });
   assert.match((await run(members, "ring status --ring-name=sidecar")).out, /unhealthy: i-001/);
   const { code, out } = await run(members, "ring verify --ring-name=sidecar");
   assert.equal(code, 1);

@@ -3,6 +3,7 @@
  * time. What is forgotten at one member is gone at the others after `gossipMs`.
  */
 
+import { RING_NAMES } from "../../../src/cli/tool/ring/ring-client.ts";
 import { reasonToKeep } from "../../../src/replication/auto-forget.ts";
 import { REPLICA_RULES } from "../../../src/replication/rules.ts";
 import { merge, type RingDescriptor, ringOf, tombstone } from "../../../src/ring/descriptor.ts";
@@ -20,6 +21,8 @@ export interface ClusterSettings {
   readonly hosts?: readonly string[];
   readonly gossipMs?: number;
   readonly zoneAware?: boolean;
+  /** By ring name. `instances` are the ingesters; other rings are empty. */
+  readonly others?: Readonly<Record<string, readonly Instance[]>>;
 }
 
 export class SimulatedMembers implements HttpClient {
@@ -29,6 +32,10 @@ export class SimulatedMembers implements HttpClient {
   readonly down = new Set<string>();
   /** By instance: what gossip says of those that it cannot reach. */
   readonly gossip = new Map<string, "suspect" | "dead">();
+  /** Why members are not ready. */
+  notReady: string | undefined;
+  restart = { verdict: "safe", reasons: [] as string[] };
+  /** By host and ring name: "a/ingester". */
   readonly #rings: ReadonlyMap<string, Ring>;
   readonly #gossipMs: number;
 
@@ -37,11 +44,16 @@ export class SimulatedMembers implements HttpClient {
     this.#gossipMs = gossipMs;
     const options = { replicationFactor: 3, zoneAware, heartbeatTimeoutMs: 60_000, shardsMax: 1 };
     this.#rings = new Map(
-      hosts.map((host) => {
-        const ring = new Ring({ ...options, replicas: REPLICA_RULES });
-        ring.update(ringOf(instances), NOW_MS);
-        return [host, ring];
-      }),
+      hosts.flatMap((host) =>
+        RING_NAMES.map((name) => {
+          const ring = new Ring({ ...options, replicas: REPLICA_RULES });
+          ring.update(
+            ringOf(name === "ingester" ? instances : (settings.others?.[name] ?? [])),
+            NOW_MS,
+          );
+          return [`${host}/${name}`, ring] as const;
+        }),
+      ),
     );
   }
 
@@ -51,8 +63,8 @@ export class SimulatedMembers implements HttpClient {
     ring.update(merge(ring.descriptor, ringOf(instances)).result, this.clock.nowMs());
   }
 
-  knows(host: string, id: string): boolean {
-    const instance = this.#ring(host).descriptor.get(id);
+  knows(host: string, id: string, name?: string): boolean {
+    const instance = this.#ring(host, name).descriptor.get(id);
     return instance !== undefined && instance.state !== "LEFT";
   }
 
@@ -60,20 +72,26 @@ export class SimulatedMembers implements HttpClient {
     this.requests.push(request);
     const url = new URL(request.url);
     if (this.down.has(url.host)) throw new Error(`connect ECONNREFUSED ${url.host}`);
-    const ring = this.#ring(url.host);
+    const [, name = ""] = url.pathname.split("/");
+    if (name === "ready") {
+      return this.notReady === undefined
+        ? { status: 200, body: "ready\n" }
+        : { status: 503, body: `not ready\n${this.notReady}\n` };
+    }
+    const ring = this.#ring(url.host, name);
     if (request.method === "GET") {
       return { status: 200, body: JSON.stringify(this.#page(ring, url.searchParams)) };
     }
-    return this.#forget(ring, request.form ?? {});
+    return this.#forget(ring, name, request.form ?? {});
   }
 
-  #ring(host: string): Ring {
-    const ring = this.#rings.get(host);
+  #ring(host: string, name = "ingester"): Ring {
+    const ring = this.#rings.get(`${host}/${name}`);
     if (ring === undefined) throw new Error(`no member ${host}`);
     return ring;
   }
 
-  #forget(ring: Ring, form: Readonly<Record<string, string>>): HttpAnswer {
+  #forget(ring: Ring, name: string, form: Readonly<Record<string, string>>): HttpAnswer {
     const id = form["forget"] ?? "";
     const member = ring
       .refresh(this.clock.nowMs())
@@ -87,7 +105,8 @@ export class SimulatedMembers implements HttpClient {
       other.update(merge(other.descriptor, gone).result, this.clock.nowMs());
     };
     tell(ring);
-    for (const other of this.#rings.values()) {
+    for (const [key, other] of this.#rings) {
+      if (!key.endsWith(`/${name}`)) continue;
       if (this.#gossipMs === 0) tell(other);
       else this.clock.after(this.#gossipMs, () => tell(other));
     }
@@ -120,6 +139,7 @@ export class SimulatedMembers implements HttpClient {
       replication_factor: status.replicationFactor,
       zone_aware: status.zoneAware,
       zones: status.zones,
+      restart: this.restart,
       quorum: impactJson(status.quorum),
       ...this.#impact(ring, query.get("without")),
     };

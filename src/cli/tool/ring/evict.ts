@@ -1,5 +1,5 @@
 /**
- * `muninn tool ring evict`: takes an instance out of a ring that will not come back.
+ * `muninn tool ring evict`: takes an instance that will not come back out of its rings.
  *
  *     check     known, at the given address, silent, and nothing falls below quorum without it (or --force)
  *     forget    asked of the first member that answers, which tells the others by gossip
@@ -13,25 +13,32 @@ import { CommandError, type CommandMachine, EXIT, type ExitCode } from "../../co
 import { age, harmless, some } from "../table.ts";
 import { hasLoss, quorumLines } from "./quorum-text.ts";
 import type { RingArguments } from "./ring-arguments.ts";
-import { type RingClient, readFirst } from "./ring-client.ts";
+import { RING_NAMES, type RingClient, readFirst } from "./ring-client.ts";
 import type { RingInstance, RingPage } from "./ring-page.ts";
 
 const POLL_PERIOD_MS = 500;
+
+/** An instance in the ring of `client`. */
+interface Entry {
+  readonly client: RingClient;
+  readonly instance: RingInstance;
+}
 
 export async function evict(
   ringArguments: RingArguments,
   machine: CommandMachine,
 ): Promise<ExitCode> {
-  const { clients, force, dryRun, json } = ringArguments;
+  const { force, dryRun, json } = ringArguments;
   const id = ringArguments.instanceId;
   if (id === undefined) throw new CommandError("evict needs --instance-id=ID");
   const say = json ? machine.err : machine.out;
-  const { client, page: before } = await readFirst(clients);
-  const instance = findInstance(before, id, client);
+  const [{ client, instance }, ...companions] = await findEntries(id, ringArguments);
   const page = await client.read({ without: id });
-  const objections = objectionsTo(instance, page, ringArguments);
+  const objections = objectionsTo(instance, page, { ...ringArguments, ring: client.ring });
   say(descriptionOf(instance));
   for (const line of impactLines(page)) say(`  ${line}`);
+  for (const other of companions)
+    say(`  also in the ${other.client.ring} ring: ${descriptionOf(other.instance)}`);
   const report = (outcome: string): void => {
     if (json) machine.out(JSON.stringify({ instance: id, outcome, objections }));
   };
@@ -46,13 +53,15 @@ export async function evict(
     report("dry-run");
     return EXIT.ok;
   }
-  const answer = await client.forget(id, force);
-  if (answer.kind === "refused") {
-    say(`refused by ${client.url}: ${harmless(answer.message)}`);
+  const entries = [{ client, instance }, ...companions];
+  for (const entry of entries) {
+    const answer = await entry.client.forget(entry.instance.id, force);
+    if (answer.kind !== "refused") continue;
+    say(`refused by ${client.url}: ${harmless(answer.message)} (${entry.client.ring} ring)`);
     report("refused");
     return EXIT.refused;
   }
-  const isGone = await waitUntilGone(id, ringArguments, machine.clock, say);
+  const isGone = await waitUntilGone(id, entries, ringArguments, machine.clock, say);
   if (isGone && instance.isAlive && instance.state !== "SUSPECT") {
     say(
       `${harmless(id)} is alive: it registers again with its next heartbeat unless it is stopped`,
@@ -62,14 +71,36 @@ export async function evict(
   return isGone ? EXIT.ok : EXIT.refused;
 }
 
-function findInstance(page: RingPage, id: string, { url }: RingClient): RingInstance {
-  const instance = page.instances.find((other) => other.id === id);
-  if (instance !== undefined) return instance;
-  const ids = page.instances.map((other) => other.id);
+/** First the instance that was named, in the first ring that has it; then the other entries of its process or machine. */
+async function findEntries(
+  id: string,
+  { clients, isRingDefault }: RingArguments,
+): Promise<[Entry, ...Entry[]]> {
+  const { client, page } = await readFirst(clients);
+  const entries = page.instances.map((instance) => ({ client, instance }));
+  // A sidecar's samples have no replica, and without its entry queries would silently omit them.
+  const others = RING_NAMES.filter((name) => name !== client.ring && name !== "sidecar");
+  for (const other of isRingDefault ? others.map((name) => client.of(name)) : []) {
+    for (const instance of (await other.read()).instances)
+      entries.push({ client: other, instance });
+  }
+  const named = entries.find(({ instance }) => instance.id === id);
+  if (named === undefined) throw unknownInstance(entries, id, client);
+  const isCompanion = ({ client: { ring }, instance }: Entry): boolean => {
+    const [hasId, hasAddress] = [instance.id === id, instance.address === named.instance.address];
+    // A live instance that shares only one of the two is another process. An ingester goes only by name, after its checks.
+    const isOwn = instance.isAlive ? hasId && hasAddress : hasId || hasAddress;
+    return isOwn && ring !== named.client.ring && ring !== "ingester";
+  };
+  return [named, ...entries.filter(isCompanion)];
+}
+
+function unknownInstance(entries: readonly Entry[], id: string, { url }: RingClient): CommandError {
+  const ids = [...new Set(entries.map(({ instance }) => instance.id))];
   const near = closest(id, ids);
   const hint = near === undefined ? "" : `; did you mean ${harmless(near)}?`;
   const known = ids.length === 0 ? "the ring is empty" : `it has ${some(ids, 20)}`;
-  throw new CommandError(
+  return new CommandError(
     `no instance ${harmless(id)} in the ring that ${url} sees${hint} (${known})`,
   );
 }
@@ -124,16 +155,19 @@ function impactLines({ quorum, impact }: RingPage): string[] {
 
 async function waitUntilGone(
   id: string,
+  entries: readonly Entry[],
   { clients, timeoutMs }: RingArguments,
   clock: Clock,
   say: (line: string) => void,
 ): Promise<boolean> {
   const untilMs = clock.monotonicMs() + timeoutMs;
-  let waiting = clients.map((client) => ({ client, why: "" }));
+  let waiting = clients.flatMap((member) =>
+    entries.map(({ client, instance }) => ({ client: member.of(client.ring), instance, why: "" })),
+  );
   for (;;) {
-    const asked = waiting.map(async ({ client }) => ({
-      client,
-      why: await whyNotGone(client, id),
+    const asked = waiting.map(async (entry) => ({
+      ...entry,
+      why: await whyNotGone(entry.client, entry.instance.id),
     }));
     waiting = (await Promise.all(asked)).filter(({ why }) => why !== "");
     if (waiting.length === 0) {
@@ -146,7 +180,7 @@ async function waitUntilGone(
     await new Promise<void>((resolve) => clock.after(POLL_PERIOD_MS, resolve));
   }
   say(`forgotten, but not everywhere after ${age(timeoutMs)}:`);
-  for (const { client, why } of waiting) say(`  ${client.url}: ${why}`);
+  for (const { client, why } of waiting) say(`  ${client.url}: ${why} (${client.ring} ring)`);
   return false;
 }
 

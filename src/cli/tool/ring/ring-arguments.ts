@@ -13,6 +13,8 @@ import { RING_NAMES, RingClient, type RingName } from "./ring-client.ts";
 
 export interface RingArguments {
   readonly ring: RingName;
+  /** No --ring-name was given. */
+  readonly isRingDefault: boolean;
   /** At least one. */
   readonly clients: readonly RingClient[];
   readonly json: boolean;
@@ -20,14 +22,22 @@ export interface RingArguments {
   readonly address: string | undefined;
   readonly force: boolean;
   readonly dryRun: boolean;
+  readonly onlyReady: boolean;
   readonly timeoutMs: number;
 }
 
-const COMMON = {
+const MEMBERS = {
   ...ACCESS_FLAGS,
   url: { type: "string", multiple: true },
-  "ring-name": { type: "string", default: "ingester" },
   json: { type: "boolean", default: false },
+} as const;
+
+const COMMON = { ...MEMBERS, "ring-name": { type: "string" } } as const;
+
+const WAIT = {
+  ...MEMBERS,
+  ready: { type: "boolean", default: false },
+  timeout: { type: "string", default: "30m" },
 } as const;
 
 const EVICT = {
@@ -45,9 +55,9 @@ export async function parseRingArguments(
   argv: readonly string[],
   machine: Pick<CommandMachine, "env" | "http" | "fileSystem" | "err">,
 ): Promise<RingArguments> {
-  const options = verb === "evict" ? EVICT : COMMON;
+  const options = { evict: EVICT, wait: WAIT }[verb] ?? COMMON;
   const values = parseFlags({ args: [...argv], options }).values as unknown as Values;
-  const ring = RING_NAMES.find((known) => known === values["ring-name"]);
+  const ring = RING_NAMES.find((known) => known === (values["ring-name"] ?? "ingester"));
   if (ring === undefined) {
     throw new CommandError(
       `--ring-name=${values["ring-name"]}: no such ring; there are ${RING_NAMES.join(", ")}`,
@@ -57,19 +67,22 @@ export async function parseRingArguments(
   const urls = values.url ?? machine.env["MUNINN_URL"]?.split(",") ?? [DEFAULT_URL];
   return {
     ring,
+    isRingDefault: values["ring-name"] === undefined,
     clients: urls.map((url) => new RingClient(checkedUrl(url.trim()), ring, http)),
     json: values.json,
     instanceId: values["instance-id"],
     address: values.address,
     force: values.force ?? false,
     dryRun: values["dry-run"] ?? false,
+    onlyReady: values.ready ?? false,
     timeoutMs: timeoutOf(values.timeout ?? "0s"),
   };
 }
 
 interface Values extends AccessValues {
   readonly url?: string[];
-  readonly "ring-name": string;
+  readonly "ring-name"?: string;
+  readonly ready?: boolean;
   readonly json: boolean;
   readonly "instance-id"?: string;
   readonly address?: string;

@@ -35,9 +35,14 @@ const JSON_TYPE = "application/json";
 const TOKEN_ADVICE =
   "give a token with the scope admin for all tenants: --token-file or MUNINN_TOKEN";
 
+/** The member responds, and would refuse again. */
+export class RefusedError extends CommandError {}
+
 /** The ring of one name, as the member at one URL sees it. */
 export class RingClient {
   readonly url: string;
+  readonly ring: RingName;
+  readonly #base: string;
   readonly #endpoint: string;
   /** Only ingesters hold what nobody else has: elsewhere an instance that goes is no loss. */
   readonly #hasQuorum: boolean;
@@ -45,9 +50,26 @@ export class RingClient {
 
   constructor(url: string, name: RingName, http: HttpClient) {
     this.url = url;
-    this.#endpoint = `${url.replace(/\/+$/, "")}/${name}/ring`;
+    this.ring = name;
+    this.#base = url.replace(/\/+$/, "");
+    this.#endpoint = `${this.#base}/${name}/ring`;
     this.#hasQuorum = name === "ingester";
     this.#http = http;
+  }
+
+  /** Another ring, at the same member. */
+  of(name: RingName): RingClient {
+    return new RingClient(this.url, name, this.#http);
+  }
+
+  /** Undefined: it is ready. Rejects as `read` does. */
+  async whyNotReady(): Promise<string | undefined> {
+    const url = `${this.#base}/ready`;
+    const { status, body } = await this.#request("GET", url);
+    if (status === 200) return undefined;
+    if (status < 500) throw new RefusedError(`${url}: ${status} ${errorOf(body)}`);
+    const reasons = body.split("\n").filter((line) => !/^(?:not ready$|note: |$)/.test(line));
+    return firstLine(reasons.join("; "));
   }
 
   /** Rejects with a CommandError that names the URL. */
@@ -58,12 +80,12 @@ export class RingClient {
     const url = query.size === 0 ? this.#endpoint : `${this.#endpoint}?${query.toString()}`;
     const { status, body } = await this.#request("GET", url);
     if (status === 404) {
-      throw new CommandError(
+      throw new RefusedError(
         `${url}: 404: ${firstLine(body)} (does the member have this ring?)${prefixAdvice(url)}`,
       );
     }
     if (status === 401 || status === 403) {
-      throw new CommandError(`${url}: ${status} ${errorOf(body)} (${TOKEN_ADVICE})`);
+      throw new RefusedError(`${url}: ${status} ${errorOf(body)} (${TOKEN_ADVICE})`);
     }
     if (status !== 200) throw new CommandError(`${url}: ${status} ${firstLine(body)}`);
     try {

@@ -43,6 +43,7 @@ const page = z.object({
   replication_factor: z.number().optional(),
   zone_aware: z.boolean().default(false),
   quorum: z.object({ writes: loss, reads: loss }).optional(),
+  restart: z.object({ verdict: z.string(), reasons: z.array(z.string()) }).optional(),
   impact: z.object({ writes: loss, reads: loss, reason_to_keep: z.string().nullish() }).nullish(),
 });
 
@@ -91,6 +92,8 @@ export interface RingPage {
   /** In the order of their ids, numbers in them by their value. */
   readonly instances: readonly RingInstance[];
   readonly quorum: Quorum | undefined;
+  /** Whether the next restart is safe; of the ingester ring only. */
+  readonly restart?: { readonly verdict: string; readonly reasons: readonly string[] };
   /** Of the instance that was named with the question. */
   readonly impact: Impact | undefined;
 }
@@ -114,6 +117,7 @@ export function readRingPage(text: string): RingPage {
       .map((entry) => instanceOf(entry, nowMs))
       .sort((left, right) => left.id.localeCompare(right.id, "en", { numeric: true })),
     quorum: data.quorum && quorumOf(data.quorum),
+    ...(data.restart && { restart: data.restart }),
     impact: data.impact
       ? { ...quorumOf(data.impact), reasonToKeep: data.impact.reason_to_keep ?? undefined }
       : undefined,

@@ -6,6 +6,7 @@ import { evict } from "./evict.ts";
 import { list, status } from "./list.ts";
 import { parseRingArguments, type RingArguments } from "./ring-arguments.ts";
 import { verify } from "./verify.ts";
+import { wait } from "./wait.ts";
 
 type Verb = (ringArguments: RingArguments, machine: CommandMachine) => Promise<ExitCode>;
 
@@ -14,19 +15,22 @@ const VERBS: ReadonlyMap<string, Verb> = new Map<string, Verb>([
   ["status", status],
   ["evict", evict],
   ["verify", verify],
+  ["wait", wait],
 ]);
 
-export const RING_HELP = `Usage: muninn tool ring <list|status|evict|verify> [flags]
+export const RING_HELP = `Usage: muninn tool ring <list|status|evict|verify|wait> [flags]
 
   list      list every instance: state, zone, address, heartbeat, tokens, share of the ring
   status    summarise the ring: states, zones, quorum
-  evict     remove a permanently lost instance from the ring
+  evict     remove a permanently lost instance from all its rings
   verify    exit with status 1 and the reasons if something is wrong with the ring
+  wait      wait until the member is ready and the next ingester may be restarted
 
 For all of them:
   --url=URL            HTTP address of a member (default http://localhost:8080, or MUNINN_URL, with commas for several).
-                       May be repeated: the first one that responds is used; evict waits for all of them, verify compares them.
-  --ring-name=NAME     ingester (default), distributor, store-gateway, compactor, querier, ruler, sidecar
+                       May be repeated: the first one that responds is used; evict and wait wait for all of them, verify compares them.
+  --ring-name=NAME     ingester (default), distributor, store-gateway, compactor, querier, ruler, sidecar; not for wait.
+                       Without it, evict clears every ring except the sidecars'.
   --json               JSON on standard output
 
 For evict:
@@ -35,6 +39,10 @@ For evict:
   --force              evict even if it is alive or quorum would be lost
   --dry-run            print what would happen, and change nothing
   --timeout=30s        how long to wait for the change to reach all members given with --url
+
+For wait:
+  --ready              wait only until the member is ready, which needs no token
+  --timeout=30m        how long to wait before exiting with status 1
 
 ${ACCESS_HELP}
 

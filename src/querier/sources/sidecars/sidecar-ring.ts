@@ -15,6 +15,10 @@ export class SidecarRing {
     this.#ring = ring;
   }
 
+  get tenants(): string[] {
+    return this.#ring.view.members.map(({ instance }) => sourceOf(instance).tenant);
+  }
+
   /** Includes stopped and unhealthy sidecars until they are forgotten. */
   of(tenant: string): readonly KnownSidecar[] {
     const { view, descriptor } = this.#ring;
