@@ -23,7 +23,7 @@ interface Day {
   readonly before?: (days: number, request: QueryRequest, signal: AbortSignal) => unknown;
 }
 
-function stubbed(t: TestContext, { chunkBytes = 0, cpuMs = 0, before }: Day) {
+function stubbed(t: TestContext, { chunkBytes = 0, cpuMs = 0, before }: Day, question = QUESTION) {
   const clock = new TestClock(30 * DAY_MS);
   const fixture = frontendFixture(new MemoryIngester(), { clock, splitIntervalMs: DAY_MS });
   t.after(() => fixture[Symbol.asyncDispose]());
@@ -42,7 +42,7 @@ function stubbed(t: TestContext, { chunkBytes = 0, cpuMs = 0, before }: Day) {
   /** The days of each job of one run. */
   const run = async (expected?: string): Promise<number[]> => {
     jobs = [];
-    const { failure } = await ask(fixture.frontend, { ...QUESTION, noStore: true });
+    const { failure } = await ask(fixture.frontend, { ...question, noStore: true });
     assert.equal(failure, expected);
     return jobs;
   };
@@ -63,6 +63,14 @@ test("a large query stops early, probes a day, and runs in aligned jobs of at mo
 test("a query with few bytes and much work spreads over threads", async (t) => {
   const { run } = stubbed(t, { cpuMs: 24 });
   assert.deepEqual([await run(), await run()], [[16], [5, 8, 3]]);
+});
+
+test("the last 24 hours run on two threads, unless they are cheap", async (t) => {
+  const day = { ...QUESTION, startMs: 3.25 * DAY_MS, endMs: 4.25 * DAY_MS - HOUR_MS };
+  const costly = stubbed(t, { cpuMs: 20 }, day).run;
+  assert.deepEqual([await costly(), await costly(), await costly()], [[1], [0.5, 0.5], [0.5, 0.5]]);
+  const cheap = stubbed(t, { cpuMs: 5 }, day).run;
+  assert.deepEqual([await cheap(), await cheap()], [[1], [1]]);
 });
 
 test("a first job gets only a part of the timeout", async (t) => {

@@ -8,6 +8,8 @@ const JOB_CHUNK_BYTES = 32 * 2 ** 20;
  * query over floats differently each time, and miss the selection cache.
  */
 const JOB_CPU_MS = 200;
+/** Joining only two windows, as of the last 24 hours, saves a millisecond or two, and doubles the wait on idle threads. */
+const PAIR_CPU_MS = 10;
 
 const KEYS_MAX_CHARACTERS = 4 * 2 ** 20;
 const ENTRY_CHARACTERS = 100;
@@ -28,8 +30,9 @@ interface Entry {
   readonly loweredAtMs: number;
 }
 
-export function jobLengthMs({ lengthMs, chunkBytes, cpuMs }: RunCost): number {
-  return lengthMs / Math.max(chunkBytes / JOB_CHUNK_BYTES, cpuMs / JOB_CPU_MS);
+export function jobLengthMs({ lengthMs, chunkBytes, cpuMs }: RunCost, windowCount: number): number {
+  const cpuMaxMs = windowCount === 2 ? PAIR_CPU_MS : JOB_CPU_MS;
+  return lengthMs / Math.max(chunkBytes / JOB_CHUNK_BYTES, cpuMs / cpuMaxMs);
 }
 
 export class JobSizes {
@@ -39,10 +42,10 @@ export class JobSizes {
   });
 
   /** Undefined: the query has not run recently. */
-  lengthMs(key: string, nowMs: number): number | undefined {
+  lengthMs(key: string, windowCount: number, nowMs: number): number | undefined {
     const entry = this.#entries.get(key);
     if (entry === undefined || !isRecent(entry.measuredAtMs, nowMs)) return undefined;
-    return Math.min(jobLengthMs(entry.cost), ceilingOf(entry, nowMs));
+    return Math.min(jobLengthMs(entry.cost, windowCount), ceilingOf(entry, nowMs));
   }
 
   /** `tooLongMs`: the shortest job of this run that should not have been joined; Infinity if there was none. */

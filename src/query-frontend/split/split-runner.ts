@@ -81,7 +81,7 @@ export class SplitRunner {
     if (runs.length === windows.length) return await this.#runAlone(windows);
     const { query, stepMs, resolutionMaxMs, policy } = splits.planned.request;
     const key = `${tenant}\n${stepMs} ${resolutionMaxMs} ${policyKey(policy)}\n${query}`;
-    const knownMs = this.#deps.sizes.lengthMs(key, nowMs);
+    const knownMs = this.#deps.sizes.lengthMs(key, windows.length, nowMs);
     const joined =
       knownMs === undefined
         ? await this.#runUnknown(runs)
@@ -100,7 +100,8 @@ export class SplitRunner {
     const typical = typicalWindow(left);
     if (typical === undefined) return tried;
     const probed = await this.#runAlone([typical]);
-    const maxMs = Math.min(jobLengthMs(totalCost(probed)), PROBED_JOINED_MAX * lengthMs(typical));
+    const probedMs = jobLengthMs(totalCost(probed), left.length);
+    const maxMs = Math.min(probedMs, PROBED_JOINED_MAX * lengthMs(typical));
     const others = left.filter((window) => window !== typical);
     const rest = await this.#runJobs(joinWindows(others, maxMs, this.#parent.splits.intervalMs));
     return { results: tried.results.concat(probed, rest.results), failed: rest.failed };
