@@ -27,7 +27,7 @@ export class ResponseMemory {
   /** The finished response has so many bytes. Throws if it was evicted meanwhile. */
   set(bytes: number): void {
     if (this.#eviction !== undefined) throw this.#eviction;
-    const moreBytes = bytes - (this.#account?.heldBytes ?? 0);
+    const moreBytes = bytes - (this.#account?.heldBytes() ?? 0);
     if (moreBytes > 0) this.#account?.charge(moreBytes);
     else this.#account?.release(-moreBytes);
   }

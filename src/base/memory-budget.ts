@@ -34,7 +34,8 @@ export interface MemoryBudgetOptions {
 }
 
 export interface MemoryAccount {
-  readonly heldBytes: number;
+  /** V8 puts the getter of an object literal in the old generation, where it would keep the whole request until a major collection. */
+  heldBytes(): number;
   /** Undefined: granted. Otherwise see RequestBudget.reserve. */
   reserve(bytes: number): Promise<void> | undefined;
   /** Counts a response that is already allocated. */
@@ -128,9 +129,7 @@ export class MemoryBudget {
       failure: undefined,
     };
     return {
-      get heldBytes() {
-        return holder.bytes;
-      },
+      heldBytes: () => holder.bytes,
       reserve: (bytes) => this.#reserve(holder, bytes),
       charge: (bytes) => this.#charge(holder, bytes),
       onEviction: (evict) => {

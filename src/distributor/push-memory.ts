@@ -84,7 +84,8 @@ export class PushMemory {
     work: (allowance: Allowance) => Promise<Result>,
   ): Promise<Result> {
     let account: MemoryAccount | undefined;
-    const keep = (bytes: number): void => account?.release(Math.max(0, account.heldBytes - bytes));
+    const keep = (bytes: number): void =>
+      account?.release(Math.max(0, account.heldBytes() - bytes));
     try {
       for (let wantedBytes = expectedBytes, hasTrimmed = false; ;) {
         let bytes = wantedBytes;
@@ -94,7 +95,7 @@ export class PushMemory {
           account ??= budget?.open(tenant);
           // With half of the budget it runs alone among the large ones, and leaves the rest to ordinary pushes.
           const countedBytes = Math.floor(Math.min(bytes, (budget?.limitBytes ?? 0) / 2));
-          const reserved = account?.reserve(Math.max(0, countedBytes - account.heldBytes));
+          const reserved = account?.reserve(Math.max(0, countedBytes - account.heldBytes()));
           if (reserved !== undefined) await reserved;
         }
         try {

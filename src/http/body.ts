@@ -60,7 +60,7 @@ export function readBody(
     // What has arrived counts, not what was announced: an idle sender must not hold the budget.
     request.bodyMemory ??= budget.open(request.tenant);
     // With half of the budget it is the only large one, and a slow sender leaves the rest to others.
-    if (request.bodyMemory.heldBytes + 2 * chunk.length > budget.limitBytes / 2) return;
+    if (request.bodyMemory.heldBytes() + 2 * chunk.length > budget.limitBytes / 2) return;
     const reserved = request.bodyMemory.reserve((whole === undefined ? 2 : 1) * chunk.length);
     if (reserved === undefined) return;
     source.pause();

@@ -42,7 +42,7 @@ export interface KnownExtent extends Extent {
   /** Decompresses once. Rejects if corrupt. */
   readonly matrix: (budget: RequestBudget | undefined) => Promise<MatrixText>;
   /** Already decompressed, so merging it with its neighbours is cheap. */
-  readonly isRead: boolean;
+  isRead(): boolean;
   /** Undefined if the extent is new. */
   readonly stored?: StoredExtent;
 }
@@ -168,9 +168,7 @@ function knownExtent(stored: StoredExtent): KnownExtent {
     provisionalSinceMs,
     stored,
     matrix: (budget) => (matrix ??= decompressMatrix(body, budget)),
-    get isRead() {
-      return matrix !== undefined;
-    },
+    isRead: () => matrix !== undefined,
   };
 }
 
@@ -185,7 +183,7 @@ export function newExtent(
     infos,
     infosOf: { startMs, endMs },
     matrix: () => Promise.resolve(matrix),
-    isRead: true,
+    isRead: () => true,
   };
 }
 
@@ -202,25 +200,17 @@ export function clippedExtent(extent: KnownExtent, window: Extent): KnownExtent 
     provisionalSinceMs,
     matrix: (budget) =>
       (matrix ??= extent.matrix(budget).then((all) => perform(clipMatrix(all, window), budget))),
-    get isRead() {
-      return extent.isRead;
-    },
+    isRead: () => extent.isRead(),
   };
 }
 
 export function provisionalExtent(extent: KnownExtent, sinceMs: number | undefined): KnownExtent {
-  return {
-    ...extent,
-    provisionalSinceMs: sinceMs,
-    get isRead() {
-      return extent.isRead;
-    },
-  };
+  return { ...extent, provisionalSinceMs: sinceMs };
 }
 
 /** False if decompression was tried and failed. */
 async function isIntact(extent: KnownExtent, budget: RequestBudget | undefined): Promise<boolean> {
-  if (!extent.isRead) return true;
+  if (!extent.isRead()) return true;
   return await extent.matrix(budget).then(
     () => true,
     () => false,
@@ -230,7 +220,7 @@ async function isIntact(extent: KnownExtent, budget: RequestBudget | undefined):
 /** Adjacent extents are merged only if all are already decompressed. */
 function joinable(group: readonly KnownExtent[]): (readonly KnownExtent[])[] {
   const isNew = group.some(({ stored }) => stored === undefined);
-  return isNew && group.every(({ isRead }) => isRead) ? [group] : group.map((one) => [one]);
+  return isNew && group.every((one) => one.isRead()) ? [group] : group.map((one) => [one]);
 }
 
 async function storedExtent(
