@@ -217,6 +217,7 @@ export const rulerModules: readonly Module<Parts>[] = [
         progressOf: async (id, tenant) =>
           (await parts.rulerPeers.live().get(id)?.progress(tenant)) ?? [],
         senderProgress: senders.ask,
+        hasReplicas: rings.ingester.view.options.replicationFactor > 1,
         join: parts.rulerRing.activate,
         refusedAmong: (tenants) =>
           refusedTenants(tenants, rings.ingester.view, limits, cluster.reachability?.responding()),

@@ -192,6 +192,7 @@ export class Ingester implements LocalIngester {
     this.#admission.tick(RATE_TICK_MS);
     this.#memory.tick();
     for (const { rate } of this.#tenants.all()) rate.tick();
+    for (const { senders } of this.#tenants.all()) senders.owed.sweep();
   }
 
   /** Refuses pushes from now on, also those that still wait, writes the log out; with `flush` everything goes to the bucket first. */
@@ -376,6 +377,7 @@ export class Ingester implements LocalIngester {
     const allowed = this.#seriesLimit.headMax(tenant, this.#series) || Infinity;
     const admitted = this.#deps.admitPush?.(tenant.name);
     const limits = this.#deps.limits.forTenant(tenant.name);
+    const watched = rows.isRuleResult ? undefined : tenant.senders.owed.watch(rows);
     const report = rows.append(tenant.head, {
       seriesMax: Math.min(allowed, fitting),
       perMetric: this.#deps.perMetric?.(tenant.name),
@@ -391,6 +393,7 @@ export class Ingester implements LocalIngester {
     this.#series += report.createdSeries;
     this.#admission.stored(countAppend(this.#deps.metrics, tenant, report));
     this.#memory.enter(tenant);
+    watched?.();
     if (!rows.isRuleResult) tenant.senders.note(report.newestMs, () => oldestMsOf(rows));
     this.#seriesLimit.noteCreated(tenant, report.createdSeries);
     const rejected = report.refused.map((refusal) =>

@@ -23,7 +23,12 @@ const applied = z.object({
 });
 
 const senders = z.array(
-  z.object({ tenant: z.string(), sent_ms: z.number(), pause_ms: z.number() }),
+  z.object({
+    tenant: z.string(),
+    sent_ms: z.number(),
+    pause_ms: z.number(),
+    pushes: z.array(z.object({ ids: z.base64(), series: z.number() })).optional(),
+  }),
 );
 
 export type BlockEntry = z.infer<typeof entry>;

@@ -6,14 +6,17 @@ import {
   decodePushFrame,
   hasHistograms,
   hasStarts,
+  idsOf,
   intervalsOf,
   isFailoverFrame,
+  isJoinedFrame,
   isRuleResultFrame,
   type PushFrameHeader,
   type PushFrameMalformed,
   readPushFrameHeader,
   replicaHashesOf,
 } from "../wire/push-frame.ts";
+import type { WatchedRows } from "./owed-samples.ts";
 
 export interface PushSize extends PushFrameHeader {
   /** An upper bound on the bytes of all histogram messages. */
@@ -23,7 +26,7 @@ export interface PushSize extends PushFrameHeader {
 }
 
 /** Rows of a push, whatever they came as. */
-export interface PushRows {
+export interface PushRows extends WatchedRows {
   /** For admission, before anything is decoded. */
   readonly size: PushSize;
   append(head: Head, limits: AppendLimits): HeadReport;
@@ -54,6 +57,8 @@ export function batchRows(batch: SeriesBatch): PushRows {
         replicaHashes: batch.replicaHashes,
       }),
     mayGetZero: () => true,
+    ids: batch.ids.subarray(0, 16 * batch.seriesCount),
+    isJoined: false,
     isFailover: batch.isFailover === true,
     isRuleResult: batch.isRuleResult === true,
     intervalsMs: batch.intervalsMs,
@@ -88,6 +93,8 @@ export function frameRows(frame: Uint8Array): PushRows {
       throw malformedError({ malformed: "a histogram is invalid", offsetBytes: otherBytes });
     },
     mayGetZero: (head) => head.mayFrameGetZero(frame),
+    ids: idsOf(frame, size),
+    isJoined: isJoinedFrame(frame),
     isFailover,
     isRuleResult,
     intervalsMs: intervalsOf(frame, size),

@@ -1,11 +1,14 @@
 /** Learns how often a tenant's samples arrive, so that rulers can tell a sender that is cut off from one that sends rarely. */
 import type { Clock } from "../base/clock.ts";
 import { type SenderProgress, SILENT_PAUSES } from "../rpc/sender-progress.ts";
+import { OwedSamples } from "./owed-samples.ts";
 
 /** The longest pause of each such stretch is kept, so that a burst of pushes counts once. */
 const STRETCH_MS = 10_000;
 /** The median of this many ignores the pauses of outages. */
 const STRETCHES = 7;
+/** Until a stretch is complete, shorter pauses may be those of a burst. Prometheus sends a small batch after 5 s. */
+const FIRST_PAUSE_MS_MIN = 4_000;
 /** Pushes count as the slowest for one to two such windows. */
 const WINDOW_MS = 1_000;
 /** After a silence, every queue of a Prometheus has retried within this time. */
@@ -25,6 +28,7 @@ interface Gap {
 }
 
 export class SenderPace {
+  readonly owed: OwedSamples;
   readonly #clock: Clock;
   readonly #pausesMs: number[] = [];
   readonly #gaps: Gap[] = [];
@@ -36,7 +40,8 @@ export class SenderPace {
   #stretch = { lengthMs: 0, pauseMs: 0 };
   #window = { index: -Infinity, slowestMs: Infinity, beforeMs: Infinity };
 
-  constructor(clock: Clock) {
+  constructor(clock: Clock, lastTimes: (ids: Uint8Array) => number[]) {
+    this.owed = new OwedSamples(clock, lastTimes);
     this.#clock = clock;
   }
 
@@ -86,13 +91,14 @@ export class SenderPace {
     const backlogMs = Math.min(slowestMs, beforeMs, nowMs - atMs < RETRY_MS ? fromMs : Infinity);
     const hasBacklog = backlogMs < Infinity && nowMs - atMs < BACKLOG_MS;
     const idleMs = nowMs - (this.#arrivedMs ?? nowMs);
-    return { sentMs: this.#sentMs, idleMs, pauseMs, ...(hasBacklog && { backlogMs }) };
+    const owedMs = this.owed.oldestMs(this.#sentMs);
+    return { sentMs: this.#sentMs, idleMs, pauseMs, owedMs, ...(hasBacklog && { backlogMs }) };
   }
 
   get #nextPauseMs(): number | undefined {
     const pauses = this.#pausesMs.toSorted((a, b) => a - b);
-    // One long pause is no pace yet, but a stretch of shorter ones is.
-    if (pauses.length < 2 && (pauses[0] ?? Infinity) >= STRETCH_MS) return undefined;
+    const firstMs = this.#stretch.pauseMs;
+    if (pauses.length === 0) return firstMs < FIRST_PAUSE_MS_MIN ? undefined : firstMs;
     return recurringGapMs(this.#gaps, this.#sentMs) ?? pauses[pauses.length >> 1];
   }
 

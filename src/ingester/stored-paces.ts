@@ -8,7 +8,8 @@ export async function savePaces(disk: DiskState, tenants: ByTenant): Promise<voi
   const paces = [...tenants].flatMap(([tenant, { senders }]) => {
     const { progress } = senders;
     if (progress === undefined) return [];
-    return { tenant, sent_ms: progress.sentMs, pause_ms: Math.round(progress.pauseMs) };
+    const pushes = senders.owed.stored;
+    return { tenant, sent_ms: progress.sentMs, pause_ms: Math.round(progress.pauseMs), pushes };
   });
   if (paces.length === 0) return;
   disk.sections.senders.stage(paces);
@@ -18,7 +19,11 @@ export async function savePaces(disk: DiskState, tenants: ByTenant): Promise<voi
 /** The next save of the manifest removes them. */
 export function resumePaces({ sections }: DiskState, tenants: ByTenant): void {
   if (sections.senders.value === undefined) return;
-  for (const { tenant, sent_ms: sentMs, pause_ms: pauseMs } of sections.senders.value)
-    tenants.get(tenant)?.senders.resume({ sentMs, pauseMs });
+  for (const { tenant, sent_ms: sentMs, pause_ms: pauseMs, pushes = [] } of sections.senders
+    .value) {
+    const senders = tenants.get(tenant)?.senders;
+    senders?.resume({ sentMs, pauseMs });
+    senders?.owed.resume(pushes);
+  }
   sections.senders.stage(undefined);
 }

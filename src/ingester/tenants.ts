@@ -347,7 +347,7 @@ export class Tenants {
       lastPushMs: openSinceMs,
       openSinceMs,
       rate: new SmoothRate(),
-      senders: new SenderPace(clock),
+      senders: new SenderPace(clock, (ids) => head.scan.reader.lastTimes(ids)),
     };
     this.#open.set(name, tenant);
     return tenant;

@@ -8,6 +8,8 @@ export interface SenderProgress {
   readonly pauseMs: number;
   /** After a silence, how far the slowest of their queues has come. Absent if none is known to be delivering. */
   readonly backlogMs?: number | undefined;
+  /** The time of the oldest sample that one sender owes while others go on. */
+  readonly owedMs?: number | undefined;
 }
 
 /** Senders are silent after this many of their expected pauses. */

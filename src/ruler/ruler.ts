@@ -47,7 +47,7 @@ export interface RulerDependencies
       "io" | "state" | "outages" | "clock" | "memory" | "logger" | "metrics"
     >,
     Pick<InputsDependencies, "progressOf">,
-    Pick<SendersDependencies, "senderProgress">,
+    Pick<SendersDependencies, "senderProgress" | "hasReplicas">,
     Pick<CatalogDependencies, "source" | "deletedTenants"> {
   readonly notifier: Notifier;
   readonly limits: LimitsSource;

@@ -11,6 +11,8 @@ export interface SendersDependencies {
   readonly clock: Clock;
   /** Asks each of the tenant's ingesters. One that knows no pace answers undefined. */
   readonly senderProgress: (tenant: string) => readonly Promise<SenderProgress | undefined>[];
+  /** True if each series is on several ingesters. */
+  readonly hasReplicas: boolean;
 }
 
 interface Options {
@@ -44,11 +46,11 @@ export class Senders {
     const dueMs = isHeld ? sampleMs : Math.min(sampleMs, timeMs - DEFAULT_RULE_OFFSET_MS);
     return all.some((progress) => {
       if (progress === undefined) return false;
-      const { sentMs, idleMs, pauseMs, backlogMs = Infinity } = progress;
+      const { sentMs, idleMs, pauseMs, backlogMs = Infinity, owedMs = Infinity } = progress;
       const isGivenUp = nowMs - plan.offsetMs - sentMs >= this.#graceMs + pauseMs;
       if (pauseMs > this.#graceMs || isGivenUp) return false;
       const isSilent = sentMs < dueMs && idleMs > SILENT_PAUSES * pauseMs;
-      return isSilent || sentMs + pauseMs <= dueMs || backlogMs < dueMs;
+      return isSilent || sentMs + pauseMs <= dueMs || backlogMs < dueMs || owedMs <= dueMs;
     });
   }
 
@@ -69,10 +71,12 @@ export class Senders {
 
   /** An ingester has only some of the series, or may have been away, so the most advanced answer counts. */
   async #ask(tenant: string): Promise<SenderProgress | undefined> {
-    const { clock, senderProgress } = this.#deps;
+    const { clock, senderProgress, hasReplicas } = this.#deps;
+    const owedMs: number[] = [];
     let merged: SenderProgress | undefined;
     const add = (one: SenderProgress | undefined): void => {
       if (one === undefined) return;
+      owedMs.push(one.owedMs ?? Infinity);
       const { sentMs, idleMs, pauseMs, backlogMs = Infinity } = merged ?? one;
       merged = {
         sentMs: Math.max(sentMs, one.sentMs),
@@ -85,6 +89,8 @@ export class Senders {
     const calls = Promise.allSettled(senderProgress(tenant).map((call) => call.then(add)));
     await within(clock, ANSWER_MS, calls);
     clock.after(SHARED_MS, () => void this.#calls.delete(tenant));
-    return merged;
+    // What only one replica lacks has reached the others.
+    const [firstMs, secondMs = firstMs] = owedMs.toSorted((a, b) => a - b);
+    return merged && { ...merged, owedMs: hasReplicas ? secondMs : firstMs };
   }
 }

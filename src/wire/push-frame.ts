@@ -171,6 +171,14 @@ export function isFailoverFrame(frame: Uint8Array): boolean {
   return ((frame[6] ?? 0) & FLAG_FAILOVER) !== 0;
 }
 
+export function isJoinedFrame(frame: Uint8Array): boolean {
+  return ((frame[6] ?? 0) & FLAG_JOINED) !== 0;
+}
+
+export function idsOf(frame: Uint8Array, { seriesCount }: PushFrameHeader): Uint8Array {
+  return frame.subarray(HEADER_BYTES, HEADER_BYTES + 16 * seriesCount);
+}
+
 export function isRuleResultFrame(frame: Uint8Array): boolean {
   return ((frame[6] ?? 0) & FLAG_RULE_RESULTS) !== 0;
 }

@@ -13,6 +13,7 @@ import type { Limits } from "../../src/model/limits.ts";
 import type { Sample } from "../../src/promql/engine/result-vector.ts";
 import type { GroupStatus, RuleFilter } from "../../src/query/rules-service.ts";
 import type { RejectedSamples } from "../../src/rpc/ingester.ts";
+import type { SenderProgress } from "../../src/rpc/sender-progress.ts";
 import { AllRulers } from "../../src/ruler/all-rulers.ts";
 import { PROBE_QUERY } from "../../src/ruler/eval/group-evaluator.ts";
 import { labelsOfRecord } from "../../src/ruler/eval/label-sets.ts";
@@ -86,7 +87,9 @@ export class World {
   storage: Pick<LiveIoDependencies, "queries" | "appender"> | undefined;
   progressCalls = 0;
   /** What the ingesters know of the senders of every tenant. */
-  readonly senders: SenderPace = new SenderPace(this.clock);
+  readonly senders: SenderPace = new SenderPace(this.clock, () => []);
+  /** In place of `senders`: the answers of several ingesters that are replicas. */
+  replicas: (() => Promise<SenderProgress | undefined>[]) | undefined;
   /** Of ingesters, by the ring. */
   hasQuorum = true;
   /** Those whose shard alone lacks it. */
@@ -343,7 +346,8 @@ export class World {
           if (other === undefined || other.isKilled) throw UNAVAILABLE;
           return await other.ruler.progress(tenant);
         },
-        senderProgress: () => [Promise.resolve(this.senders.progress)],
+        senderProgress: () => this.replicas?.() ?? [Promise.resolve(this.senders.progress)],
+        hasReplicas: this.replicas !== undefined,
         join: async () => void this.live.add(id),
         refusedAmong: (tenants) =>
           tenants.filter((one) => !this.hasQuorum || this.refusedTenants.has(one)),

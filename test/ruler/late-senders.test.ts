@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { during, push } from "../app/app-fixture.ts";
 import { MemoryFileSystem } from "../testkit/memory-file-system.ts";
 import { namedSeries } from "../testkit/remote-write.ts";
-import { everyTen, START_MS, sample, secondOf, World } from "./fixture.ts";
+import { everyTen, START_MS, sample, secondOf, UNAVAILABLE, World } from "./fixture.ts";
 import { start } from "./whole-app.ts";
 
 const OFFSET = { query_offset: "10s" };
@@ -65,6 +65,21 @@ for (const [name, sentBy] of Object.entries<(second: number) => number[]>({
   });
 }
 
+for (const pause of [5, 15, 60]) {
+  test(`recording waits for a sender that is cut off after two pushes, ${pause} s apart`, async () => {
+    const first = 20;
+    const [second, back] = [first + pause, first + 2 * pause + 45];
+    const sentBy = (now: number) =>
+      now < first ? [] : [now < second ? first : now < back ? second : now];
+    const { until, values } = await sending(sentBy);
+    await until(back - 1);
+    assert.deepEqual(values(second + pause), []);
+    await until(300);
+    const from = Math.ceil((second + pause) / 10) * 10;
+    assert.deepEqual(values(from), ones(from, 290));
+  });
+}
+
 test("a sender that is always late makes recording late, but no alert", async () => {
   const rules = [RECORD, { alert: "A", expr: "complete" }, { alert: "B", expr: "r" }];
   const { world, until, values } = await sending((now) => [now - 35], rules);
@@ -101,6 +116,28 @@ test("a next owner goes on waiting, and keeps the alerts that ran ahead", async 
   const sent = world.sent.map((one) => `${secondOf(one.startsAtMs)} ${one.isResolved ?? "firing"}`);
   assert.deepEqual([...new Set(sent)], ["160 firing", "160 true"]);
 });
+
+for (const [name, answers, lastSecond] of [
+  ["two of three replicas", ["owed", "owed", "none"], 40],
+  ["the only replica that answers", ["owed", "fails", "fails"], 40],
+  ["one of three replicas", ["owed", "none", "none"], 90],
+] as const) {
+  test(`recording reaches second ${lastSecond} of 90 if ${name} lacks a sender's samples`, async () => {
+    const world = new World();
+    world.replicas = () =>
+      answers.map(async (answer) => {
+        if (answer === "fails") throw UNAVAILABLE;
+        const owedMs = answer === "owed" ? START_MS + 45_000 : undefined;
+        return { sentMs: world.clock.nowMs(), idleMs: 0, pauseMs: 1000, owedMs };
+      });
+    world.scripts.set("complete", () => [sample({})]);
+    await world.start("a");
+    await world.put([RECORD, { alert: "A", expr: "complete" }], OFFSET);
+    await world.until(105);
+    assert.equal(world.samples("r").at(-1)?.[0], lastSecond);
+    assert.equal(world.samples('ALERTS{alertname="A", alertstate="firing"}').at(-1)?.[0], 90);
+  });
+}
 
 test("an alert on another group's series waits for them", async () => {
   const { world, until } = await sending((now) => [now > 100 && now < 145 ? 100 : now]);
@@ -165,9 +202,11 @@ test("recording waits for a sample that is due after the shorter of two regular 
   assert.equal(world.samples("r").at(-1)?.[0], 290);
 });
 
-for (const restartSecond of [undefined, 65, 75]) {
+for (const [who, restartSecond] of ["the only sender", "one of two senders"].flatMap((one) =>
+  [undefined, 65, 75].map((second) => [one, second] as const),
+)) {
   const when = restartSecond === undefined ? "" : `, with a restart at second ${restartSecond}`;
-  test(`a rate is recorded right while the only sender is cut off from second 70 to 115${when} [slow]`, async () => {
+  test(`a rate is recorded right while ${who} is cut off from second 70 to 115${when} [slow]`, async () => {
     const disk = new MemoryFileSystem();
     let muninn = await start([], disk);
     const { clock } = muninn;
@@ -182,6 +221,10 @@ for (const restartSecond of [undefined, 65, 75]) {
       backlog.push([clock.nowMs(), (clock.nowMs() - START_MS) / 100]);
       if (second < 70 || second >= 115) {
         const series = [namedSeries("c", {}, backlog.splice(0))];
+        await during(clock, push(muninn.server, "t", clock.nowMs(), series));
+      }
+      if (who !== "the only sender") {
+        const series = [namedSeries("other", {}, [[clock.nowMs(), 1]])];
         await during(clock, push(muninn.server, "t", clock.nowMs(), series));
       }
       if (second === 45) await muninn.call("POST", "/prometheus/config/v1/rules/ns", group);

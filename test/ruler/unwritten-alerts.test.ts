@@ -104,6 +104,15 @@ test("an alert that started on a full disk goes on if it was true", async () => 
   assert.deepEqual(changes(world, "TargetDown"), ["firing from 310", "resolved from 310"]);
 });
 
+test("the alert of a target that recovered on a full disk ends with the backlog, and is not stored as firing", async () => {
+  const world = await fullDisk(README, 400);
+  const now = () => secondOf(world.clock.nowMs());
+  world.scripts.set("up == 0", (at) => (at < (now() < 420 ? 390 : 150) ? ONE : []));
+  await world.until(700);
+  assert.deepEqual(changes(world, "TargetDown"), ["firing from 310", "resolved from 310"]);
+  assert.deepEqual(world.samples('ALERTS{alertname="TargetDown", alertstate="firing"}'), []);
+});
+
 test("an alert that reads no samples also ends on a full disk, once", async () => {
   const world = await fullDisk([{ alert: "A", expr: "vector(time()) < 200" }], 400);
   await world.until(205);

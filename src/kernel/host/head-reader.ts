@@ -48,6 +48,7 @@ export interface ReaderExports extends CensusExports {
   listIds(fromRef: number, toRef: number, out: number): number;
   findRefs(ids: number, count: number): void;
   findLastSamples(ids: number, count: number): void;
+  findLastTimes(ids: number, count: number): void;
   findOpenIntervals(ids: number, count: number): void;
   findWriters(ids: number, silentSince: number, count: number): void;
   findTimesBefore(ids: number, times: number, count: number): void;
@@ -169,6 +170,15 @@ export class HeadReader {
   /** Likewise: the open chunk's median interval (negative or 0 if other samples may show another), then the last append's replica hash. */
   openIntervals(ids: Uint8Array): Float64Array {
     return new Float64Array(this.#replaceIds(ids, "findOpenIntervals"));
+  }
+
+  /** For a few ids: the newest sample's time, or NaN if there is none or it is stale, then its distance from the one before, or 0 if unknown. */
+  lastTimes(ids: Uint8Array): number[] {
+    const [at, times] = [this.#memory.put(ids), [] as number[]];
+    this.#kernel.findLastTimes(at, ids.length / 16);
+    const { view } = this.#memory;
+    for (let byte = 0; byte < ids.length; byte += 8) times.push(view.getFloat64(at + byte, true));
+    return times;
   }
 
   #replaceIds(ids: Uint8Array, find: "findLastSamples" | "findOpenIntervals"): ArrayBuffer {

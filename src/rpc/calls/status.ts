@@ -47,6 +47,7 @@ const sendersResponse = z.object({
       idleMs: z.number(),
       pauseMs: z.number(),
       backlogMs: z.number().optional(),
+      owedMs: z.number().optional(),
     })
     .optional(),
 });
