@@ -137,7 +137,9 @@ test("deltas count once through any member, with retries, and when their owner i
     assert.equal(answer.status, 200);
     assert.match(await answer.text(), /"rejectedDataPoints":"1".*negative delta/);
   }
-  assert.deepEqual(await valuesOf(owner, "refunds"), [...ZEROS, 1]);
+  // A delta without a start counts as a minute's, and an estimate precedes it by 1 ms.
+  const refunded = (await valuesOf(owner, "refunds")).map((one) => +one.toFixed(6));
+  assert.deepEqual(refunded, [...ZEROS, 0.999983, 1]);
 
   await owner.stop("SIGKILL");
   for (const muninn of others) await send(muninn, last);

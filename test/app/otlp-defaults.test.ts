@@ -162,6 +162,18 @@ for (const [name, first, second] of [
   });
 }
 
+test("a gauge whose start moves with every export stays one series [slow]", async (t) => {
+  const { process, wait, values } = await setUp(t);
+  const { provider, send } = process({}, { isDelta: true });
+  const gauge = provider.getMeter("a").createGauge("level");
+  for (const level of [5, 7, 9]) {
+    gauge.record(level);
+    wait(MINUTE_MS);
+    await send();
+  }
+  assert.deepEqual(await values("level"), [9]);
+});
+
 test("two libraries with one instrument name add up, and so do two versions of one", async (t) => {
   const { process, values } = await setUp(t);
   const { provider, send } = process();
@@ -344,6 +356,32 @@ test("a lone delta counts after a short pause of a sender that exports every 5 s
     await send();
     for (const query of totalsOf("increase", "1m")) await assertAbout(query, 1, 20_000);
   }
+});
+
+test("irate of the first delta, and of one after a pause, is its rate since its start [slow]", async (t) => {
+  const { process, wait, values, assertAbout } = await setUp(t, 40);
+  const { record, send } = process({}, { isDelta: true });
+  for (const [quietMinutes, seconds] of [
+    [0, 60],
+    [0, 60],
+    [23, 60],
+    [2, 10],
+  ] as const) {
+    wait(quietMinutes * MINUTE_MS);
+    if (quietMinutes > 0) await send();
+    record(2 * seconds);
+    wait(seconds * 1000);
+    await send(2);
+    for (const query of totalsOf("irate", "5m")) await assertAbout(query, 2, 20_000);
+  }
+  assert.deepEqual(await values("resets(m[1h]) + resets(native[1h])"), [0]);
+  for (const query of totalsOf("increase", "1h")) await assertAbout(query, 380);
+});
+
+test("irate takes a first delta without a start as that of a minute [slow]", async (t) => {
+  const { post, assertAbout } = await setUp(t);
+  assert.equal(await post(resourceMetrics({}, [sum(DELTA, { ...at(0), asInt: 120 })])), "200");
+  await assertAbout("irate(m[5m])", 2);
 });
 
 test("deltas of every export get no repeats, also if they start late [slow]", async (t) => {

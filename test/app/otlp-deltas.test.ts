@@ -77,14 +77,17 @@ async function setUp(changes: Partial<Limits> = {}, stateBytes?: number) {
         dataPoints: [{ ...at(step), asDouble, ...fields }],
       },
     }),
-    /** As "seconds after the first=value". The 20 repeats that end a pause are shown by their last, with "×20". */
+    /** As "seconds after the first=value". The 20 repeats that end a pause are shown by their last, with "×20", which includes the estimate after them. */
     samples: async (selector: string): Promise<string> => {
       const [series, ...others] = await query(`${selector}[1h]`);
       assert.deepEqual(others, []);
       return ((series?.["values"] ?? []) as [number, string][])
         .map(([time, value]) => `${(Math.round(time * 1000) - firstMs) / 1000}=${value}`)
         .join(" ")
-        .replaceAll(/\d+\.981(=\d+) (?:\d+\.9\d+\1 ){18}(\d+)\1/g, "$2$1×20");
+        .replaceAll(
+          /\d+\.981(=\d+) (?:\d+\.9\d+\1 ){18}(\d+)\1(?: \d+\.999=\d+\.\d+)?/g,
+          "$2$1×20",
+        );
     },
     flush: async () => {
       const url = "/ingester/flush?wait=true";
@@ -124,11 +127,14 @@ test("deltas add up from a zero, and a retry counts once: at once, concurrently 
 });
 
 test("a pause repeats the total before the next delta, and a sum that is not monotonic may fall [slow]", async () => {
-  const { send, sum, samples } = await setUp();
+  const { send, sum, samples, query } = await setUp();
   await send(sum(1, 5), sum(1, 5, {}, "level"));
   await send(sum(80, 2), sum(80, -7, {}, "level"));
   assert.equal(await samples("c"), "7=0×20 10=5 797=5×20 800=7");
   assert.equal(await samples("level"), "10=5 800=-2");
+  const [{ values = [] } = {}] = await query("c[1h]");
+  const last = (values as [number, string][]).slice(-3).map(([, one]) => Number(one).toFixed(4));
+  assert.deepEqual(last, ["5.0000", "6.9998", "7.0000"]);
 });
 
 test("a stream is its labels, in any order, and senders with the same labels add up [slow]", async () => {
@@ -261,9 +267,9 @@ test("after a restart sums continue, histograms start from zero, and retries do 
   assert.equal(await samples("h_sum"), "7=0×20 10=6 20=12 20.001=0 30=6 40=12");
   const [native] = await query("e[1h]");
   const counts = ((native?.["histograms"] ?? []) as [number, { count: string }][]).map(
-    ([, one]) => one.count,
+    ([, one]) => +Number(one.count).toFixed(4),
   );
-  assert.deepEqual(counts, [...new Array<string>(20).fill("0"), "3", "6", "0", "3", "6"]);
+  assert.deepEqual(counts, [...new Array<number>(20).fill(0), 2.9997, 3, 6, 0, 3, 6]);
   assert.deepEqual(await query("resets(e[1h]) != 1"), []);
 });
 

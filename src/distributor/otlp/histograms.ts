@@ -49,9 +49,15 @@ export function inBuckets({ zeroCount, positive, negative }: DataPoint["distribu
   return total;
 }
 
-/** An SDK may export between updating the count and the bucket. Only a float histogram may have a count that differs from its buckets. */
+/** An SDK may export between updating the count and the bucket. Only a float histogram may have a count that differs from its buckets, or fractions. */
 function needsFloats({ distribution, isStale }: DataPoint): boolean {
-  return !isStale && inBuckets(distribution) !== distribution.count;
+  if (isStale) return false;
+  const { count, zeroCount, positive, negative } = distribution;
+  const isWhole =
+    Number.isInteger(zeroCount) &&
+    positive.counts.every(Number.isInteger) &&
+    negative.counts.every(Number.isInteger);
+  return !isWhole || inBuckets(distribution) !== count;
 }
 
 /** `field` is that of the integer. The float's is the next. */

@@ -27,7 +27,7 @@ export interface StreamWriter {
   write(stream: RequestStream, samples: readonly Sample[]): void;
   /** One float in its series. Of a classic histogram: in `_sum`, `_count` and the last bucket, since relabelling may keep only one. */
   writeProbe(stream: RequestStream, timeMs: number, value: number): void;
-  /** Samples so far that only repeat a total before a delta. */
+  /** Samples so far that only repeat or estimate a total before a delta. */
   repeatedSamples(): number;
   /** A remote write request. */
   body(): Buffer;
@@ -151,7 +151,7 @@ export class RequestDeltas {
           const earlierMs = sample.endsPause ? timesBefore(sample.timeMs, repeats - 1) : undefined;
           const before = series.samples;
           series.write(stream.family, { ...pointOf(sample), exemplars }, earlierMs);
-          if (sample.endsPause) repeatedSamples += series.samples - before;
+          if (sample.endsPause || sample.isEstimate) repeatedSamples += series.samples - before;
         }
       },
       writeProbe: (stream, timeMs, value) => {

@@ -1,7 +1,15 @@
 /** Turns the delta points of one stream into cumulative samples (docs/internals/decisions/0028-otlp-deltas.md). Pure. */
 import type { DataPoint } from "../../../wire/otlp/data-point.ts";
 import type { MetricKind } from "../../../wire/otlp/request.ts";
-import { add, bucketCount, haveSameBounds, sumTotal, type Total, zeroFor } from "./totals.ts";
+import {
+  add,
+  bucketCount,
+  haveSameBounds,
+  shareOf,
+  sumTotal,
+  type Total,
+  zeroFor,
+} from "./totals.ts";
 
 export interface DeltaPoint {
   readonly point: DataPoint;
@@ -23,6 +31,8 @@ export interface Sample {
   readonly isStart?: boolean;
   /** It is the last of the repeats that end a pause. */
   readonly endsPause?: boolean;
+  /** It lies 1 ms before the delta that ends a pause, so that `irate` gives that delta's own rate. */
+  readonly isEstimate?: boolean;
 }
 
 /** The last sample that the ingesters have. The value of a native histogram is NaN. */
@@ -80,6 +90,10 @@ const UNCOVERED_MS = 15_000;
 export const REPEATS = 20;
 /** A window that starts within this time before the delta misses it. */
 const REPEATS_LEAD_MS = 3_000;
+/** The SDKs' default interval, for a delta that does not say when it started. */
+const DEFAULT_SPAN_MS = 60_000;
+/** An estimate's share is a multiple of one over this, so that the fractions in a histogram's buckets add up exactly. */
+const SHARE_STEPS = 2 ** 26;
 
 export function advance(
   before: StreamState | undefined,
@@ -120,6 +134,11 @@ export function advance(
     if (isCounter && (isStart || endsPause)) {
       lastMs = endsPause ? Math.max(REPEATS, point.timeMs - REPEATS_LEAD_MS) : lastMs + 1;
       samples.push({ timeMs: lastMs, total: base, isStart, endsPause });
+      const share = endsPause ? shareBeforeLastMs(point) : undefined;
+      if (share !== undefined && lastMs < point.timeMs - 1) {
+        const estimate = add(kind, base, shareOf(point, share));
+        samples.push({ timeMs: point.timeMs - 1, total: estimate, isEstimate: true });
+      }
     }
     total = add(kind, base, point);
     // Stored totals cannot be changed, so a late delta counts just after them.
@@ -149,6 +168,13 @@ function followsPause({ startMs, timeMs }: DataPoint, lastMs: number, earlierMs:
   const gapMs = timeMs - lastMs;
   const startsLate = startMs <= timeMs && startMs - lastMs > Math.max(UNCOVERED_MS, gapMs / 2);
   return gapMs > PAUSE_MS || (startsLate && Math.abs(gapMs - earlierMs) > gapMs / 20);
+}
+
+/** Returns how much of a delta precedes its last millisecond, or undefined if it started after the repeats. */
+function shareBeforeLastMs({ startMs, timeMs }: DataPoint): number | undefined {
+  const spanMs = startMs > 0 && startMs < timeMs ? timeMs - startMs : DEFAULT_SPAN_MS;
+  if (spanMs <= REPEATS_LEAD_MS) return undefined;
+  return 1 - Math.ceil(SHARE_STEPS / spanMs) / SHARE_STEPS;
 }
 
 /** `before` holds only if nobody else has written the series since. */
@@ -201,6 +227,7 @@ function endsOfRuns(samples: readonly Sample[]): Sample[] {
   return samples.filter((sample, at) => {
     const next = samples[at + 1];
     if (at === 0 || next === undefined || sample.isStart === true) return true;
+    if (sample.isEstimate === true) return at === samples.length - 2;
     return next.isStart === true || (next.isStale === true && sample.isStale !== true);
   });
 }

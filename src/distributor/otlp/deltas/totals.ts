@@ -96,6 +96,25 @@ export function add(kind: MetricKind, total: Total, delta: Total): Total {
   return { value, distribution };
 }
 
+/** Returns that share of a delta. Its counts may be fractions. */
+export function shareOf({ value, distribution }: Total, share: number): Total {
+  const { count, zeroCount, positive, negative } = distribution;
+  const part = ({ offset, counts }: Buckets): Buckets => ({
+    offset,
+    counts: counts.map((one) => one * share),
+  });
+  return {
+    value: value === undefined ? undefined : value * share,
+    distribution: {
+      ...distribution,
+      count: count * share,
+      zeroCount: zeroCount * share,
+      positive: part(positive),
+      negative: part(negative),
+    },
+  };
+}
+
 export function bucketCount({ distribution: { positive, negative, bounds } }: Total): number {
   return positive.counts.length + negative.counts.length + bounds.length;
 }
