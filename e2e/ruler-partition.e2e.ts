@@ -60,9 +60,10 @@ test("alerts neither flap nor lapse while a member is cut off, and no sample is 
     ],
   });
   const [healthy, cutOff] = [cluster.node("all-1"), cluster.node(CUT_OFF)];
-  const push = async (value: number): Promise<void> => {
-    const samples = [{ timestampMs: Date.now(), value }];
-    await healthy.muninn.deliver(TENANT, [{ labels: { __name__: "input" }, samples }]);
+  // Both pushes have one time, or recording would wait for a third.
+  const samples = [{ timestampMs: Date.now(), value: 1 }];
+  const push = async (name: string): Promise<void> => {
+    await healthy.muninn.deliver(TENANT, [{ labels: { __name__: name }, samples }]);
   };
   /** Waits until this alert of every group has had such a notification. */
   const allSent = async (name: string, how: string, isIt: (alert: Received) => boolean) => {
@@ -72,12 +73,12 @@ test("alerts neither flap nor lapse while a member is cut off, and no sample is 
     await pollUntil(`${name} ${how}`, WAIT_MS, () => (GROUPS.every(isSent) ? true : undefined));
     t.diagnostic(`${name} ${how}: ${Date.now() - startMs} ms`);
   };
-  await push(1);
+  await push("input");
   for (const name of GROUPS) {
     const rules = [
       { record: `recorded_${name}`, expr: "input * 2" },
       { alert: `Steady_${name}`, expr: `recorded_${name} > 0` },
-      { alert: `Ending_${name}`, expr: "input == 1" },
+      { alert: `Ending_${name}`, expr: "input unless ended" },
     ];
     const body = JSON.stringify({ name, interval: `${INTERVAL_MS}ms`, rules });
     const path = "/prometheus/config/v1/rules/ns";
@@ -90,7 +91,7 @@ test("alerts neither flap nor lapse while a member is cut off, and no sample is 
   );
 
   network.cut([CUT_OFF], MAJORITY);
-  await push(2);
+  await push("ended");
   const cutOffHost = network.places[CUT_OFF]?.host;
   await allSent("Ending", "resolves", isResolved);
   const endedMs = Date.now();
