@@ -1,5 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { changeDeletions } from "../../src/blocks/deletions/deletions-store.ts";
+import { defaultConfig } from "../../src/config/defaults.ts";
+import { seriesDeletionsSource } from "../../src/status/series-deletions.ts";
+import { seriesDeletionsJson } from "../../src/ui/tenants/series-deletions.ts";
+import { MemoryBucket } from "../testkit/memory-bucket.ts";
+import { TestClock } from "../testkit/test-clock.ts";
 import { during } from "./app-fixture.ts";
 import { TENANT } from "./bucket-fixture.ts";
 import { newInstallation } from "./deletion-fixture.ts";
@@ -39,4 +45,32 @@ test("a series deletion is on the tenant's pages at once, with a command that un
     assert.partialDeepStrictEqual(all, [{ id: final, stage: "final", undo: null }]);
   }
   await site.stop();
+});
+
+test("a final deletion names the ingester that is down, and the command quotes a tenant for the shell", async () => {
+  const bucket = new MemoryBucket();
+  const request = { selectors: ["up"], minTimeMs: 0, maxTimeMs: 1, requestedAtMs: 1 };
+  await changeDeletions(bucket, "it's*", () => [
+    { ...request, id: "01ARZ3NDEKTSV4RRFFQ69G5FAV" },
+    { ...request, id: "01ARZ3NDEKTSV4RRFFQ69G5FAW", isFinal: true },
+  ]);
+  const instances = [
+    { id: "up-1", isAlive: true },
+    { id: "down-1", isAlive: false },
+  ];
+  const source = seriesDeletionsSource(
+    { config: defaultConfig(), machine: { clock: new TestClock() } } as never,
+    {
+      bucket: { bucketFor: () => bucket },
+      rings: { ingester: { status: () => ({ instances }) } },
+    } as never,
+  );
+  assert.partialDeepStrictEqual(seriesDeletionsJson("it's*", await source("it's*")), {
+    series_deletions: [
+      {
+        undo: String.raw`muninn tool bucket restore 'it'\''s*' --series-deletion=01ARZ3NDEKTSV4RRFFQ69G5FAV`,
+      },
+      { obstacles: ["It waits for down-1, which is down"] },
+    ],
+  });
 });

@@ -81,7 +81,7 @@ async function startCluster(t: TestContext) {
       throw signal.reason;
     },
   );
-  return { clock, whole, frontend, distributor, ask, kill, hang };
+  return { ...shared, whole, frontend, distributor, ask, kill, hang };
 }
 
 test("a team lists and cancels its queries on any member, and no others [slow]", async (t) => {
@@ -147,6 +147,20 @@ test("a team lists and cancels its queries on any member, and no others [slow]",
     await clock.advance(5000);
     assert.equal(await warnings("/queries"), "");
   });
+});
+
+test("a member that is cut off stays named while the ring knows it [slow]", async (t) => {
+  const { clock, network, distributor, ask } = await startCluster(t);
+  const warnings = async () =>
+    (await ask(distributor, "own", "/queries", JSON_TYPE)).json().warnings;
+  network.partition(["10.0.0.1"], ["10.0.0.2", "10.0.0.3"]);
+  for (const waitMs of [30_000, 120_000]) {
+    await clock.advance(waitMs);
+    assert.deepEqual(await warnings(), ["Queries of 10.0.0.1 are missing: down or unreachable."]);
+  }
+  network.heal();
+  await clock.advance(120_000);
+  assert.deepEqual(await warnings(), []);
 });
 
 test("a team with a label policy lists and cancels only the queries of that policy [slow]", async (t) => {

@@ -8,6 +8,6 @@ code.query { display: -webkit-box; -webkit-box-orient: vertical; -webkit-line-cl
 td details { white-space: normal; color: var(--soft); font-size: .87rem; }
 td details pre { white-space: pre-wrap; overflow-wrap: anywhere; color: var(--text); }
 @media (max-width: 44rem) {
-  code.query { min-width: 9rem; }
+  code.query { min-width: 7rem; }
 }
 `;

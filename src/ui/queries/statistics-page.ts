@@ -307,7 +307,7 @@ function recentColumns({
       title: "Query",
       cell: (query) => queryLink(frame, query),
     },
-    tenantColumn(({ tenant }) => tenant),
+    { ...tenantColumn<KnownQuery>(({ tenant }) => tenant), isDetail: true },
     {
       key: "range",
       title: "About",

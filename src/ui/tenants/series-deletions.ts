@@ -70,9 +70,9 @@ function request(tenant: string, one: RequestView): Html {
       ? html`No longer possible.`
       : html`<pre class="wrapped">${undoCommand(tenant, one)}</pre><span class="soft">An operator runs it with the server's <code>-config.file</code> or storage flags. A block's samples come back only within ${formatDuration(one.undoMs)} of its rewrite.</span>`;
   return html`<dl class="request" data-key="${id}"><dt>ID</dt><dd><b>${id}</b></dd>
-<dt>Series</dt><dd>${selectors.map((selector) => html`<div><code>${selector}</code></div>`)}</dd>
+<dt>Series</dt><dd>${selectors.map((selector) => html`<code>${selector}</code><br>`)}</dd>
 <dt>Range</dt><dd>${from} to ${formatTime(maxTimeMs)}</dd>
-<dt>Stage</dt><dd>${stageText(one)}${obstacles.map((text) => html`<div class="warn">${text}.</div>`)}</dd>
+<dt>Stage</dt><dd>${stageText(one)}${obstacles.map((text) => html`<br><span class="warn">${text}.</span>`)}</dd>
 <dt>Undo</dt><dd>${undo}</dd></dl>`;
 }
 
