@@ -73,10 +73,10 @@ export function metaOf(context: Context, startedAtMs: number, flags: MetaFlags):
   };
   const encode = (all: object): Uint8Array => new TextEncoder().encode(JSON.stringify(all));
   const meta = encode(texts);
-  // Names of several hundred bytes leave no room for the digests, and the member's files are then not compared.
-  return meta.length <= META_BYTES_MAX
-    ? meta
-    : encode({ ...texts, auth: undefined, runtime: undefined });
+  // Names of several hundred bytes leave no room for these. The member's files are then not compared, or its queries not listed.
+  if (meta.length <= META_BYTES_MAX) return meta;
+  const fewer = { ...texts, auth: undefined, runtime: undefined };
+  return encode(encode(fewer).length <= META_BYTES_MAX ? fewer : { ...fewer, queries: undefined });
 }
 
 /** Undefined if this process has no ingester. */
