@@ -68,6 +68,7 @@ export function ingesterOptions(
     tsdbDirectory: tsdb.dir,
     wal: {
       ...DEFAULT_WAL_OPTIONS,
+      commitDelayMsMax: 4,
       directory: wal.dir,
       endMark,
       isReplicated,

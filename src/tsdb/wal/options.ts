@@ -21,6 +21,8 @@ export interface WalOptions {
   /** Whether every acknowledgement also waits for another ingester. Asked for each group. */
   readonly isReplicated?: () => boolean;
   readonly syncIntervalMs: number;
+  /** How long a group that is to be synced may wait for the senders of the last one (commit-delay.ts). */
+  readonly commitDelayMsMax: number;
   /**
    * Bytes that wait for the disk (for a write, or for an fdatasync that would allow to forget them). More are
    * refused with "wal-overloaded". Higher rides out a longer stall of the disk, at the cost of memory.
@@ -38,6 +40,7 @@ export const DEFAULT_WAL_OPTIONS = {
   segmentBytes: 128 * 1024 * 1024,
   sync: "interval",
   syncIntervalMs: 1000,
+  commitDelayMsMax: 0,
   pendingBytesMax: 64 * 1024 * 1024,
   retryMs: 1000,
   replayBlockBytes: 1024 * 1024,

@@ -3,6 +3,7 @@ import { type Clock, every, type Timer } from "../../base/clock.ts";
 import { errorMessage, OpError } from "../../base/errors.ts";
 import type { FileSystem } from "../../base/file-system.ts";
 import type { Logger } from "../../base/logger.ts";
+import { CommitDelay } from "./commit-delay.ts";
 import type { EndMark } from "./end-mark.ts";
 import {
   DEFINITION,
@@ -75,6 +76,7 @@ export class WalWriter {
   readonly #file: SegmentFile;
   readonly #endMark: EndMark | undefined;
   readonly #syncTimer: Timer | undefined;
+  readonly #delay: CommitDelay;
 
   /** The append side: the segment of the next record, and the position that its byte 0 would have. */
   #segment: number;
@@ -106,6 +108,7 @@ export class WalWriter {
     this.#endMark = deps.endMark;
     if (deps.owner !== undefined) this.#owner = this.#tenants.numberOf(deps.owner);
     this.#file = new SegmentFile(options.directory, deps, end);
+    this.#delay = new CommitDelay(deps.clock, options.commitDelayMsMax);
     this.#segment = end.segment + 1;
     if (options.sync === "interval" || options.sync === "auto") {
       this.#syncTimer = every(deps.clock, options.syncIntervalMs, () => this.#syncInBackground());
@@ -155,7 +158,7 @@ export class WalWriter {
     }
     this.#put(number, type, payload);
     const group = this.#openGroup();
-    group.records++;
+    this.#delay.noteRecords(++group.records);
     return group.promise;
   }
 
@@ -187,6 +190,7 @@ export class WalWriter {
     this.#isClosed = true;
     this.#syncTimer?.cancel();
     this.#retryTimer?.cancel();
+    this.#delay.end();
     await this.#writing;
     await this.#syncing;
     if (this.#hasWork() || this.#blocked !== undefined) await this.#write();
@@ -249,7 +253,12 @@ export class WalWriter {
   async #write(): Promise<void> {
     try {
       if (this.#syncFailure !== undefined) this.#moveToNewSegment();
-      while (this.#hasWork() || this.#group !== undefined) await this.#writeGroup();
+      while (this.#hasWork() || this.#group !== undefined) {
+        const records = recordsOf(this.#group);
+        const delay = records === 0 || this.#isClosed ? undefined : this.#delay.before(records);
+        if (delay !== undefined) await delay;
+        await this.#writeGroup();
+      }
       this.#unblock();
     } catch (error) {
       this.#block(error);
@@ -262,12 +271,14 @@ export class WalWriter {
     const group = this.#group;
     this.#group = undefined;
     this.#groupInFlight = group;
+    const startMs = this.#clock.monotonicMs();
     await this.#writeUntil(this.#pending.filled);
     const { sync, isReplicated } = this.#options;
     if (sync === "commit" || (sync === "auto" && isReplicated?.() !== true)) {
       // One write of the end mark, after the sync, records both positions.
       await this.#sync();
       await this.#endMark?.idle;
+      this.#delay.noteCommit(startMs, recordsOf(group) + recordsOf(this.#group));
     } else {
       if (this.#endMark !== undefined && this.#file.isOpen) {
         await this.#endMark.noteWritten(this.#file.endAt(this.#pending.written));
@@ -425,6 +436,10 @@ export class WalWriter {
     this.#metrics.blocked.set(0);
     this.#logger.info({ blockedMs }, "write-ahead log writes have recovered");
   }
+}
+
+function recordsOf(group: Group | undefined): number {
+  return group?.records ?? 0;
 }
 
 function definitionFrame(this: TenantNumbers, number: number): Uint8Array {
