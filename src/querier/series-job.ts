@@ -18,6 +18,8 @@ const QUOTE = 0x22;
 const BACKSLASH = 0x5c;
 const COMMA = 0x2c;
 const COLON = 0x3a;
+const OBJECT_START = 0x7b;
+const SHORT_RUN_BYTES = 32;
 /** For each series and symbol, in the arrays of a sort. */
 const SORT_BYTES = 32;
 
@@ -116,13 +118,10 @@ function toJson(
     end += sizes[series] as number;
   }
   const json = new Uint8Array(Math.max(2, end));
-  const [source, target] = [
-    { view: viewOf(symbols.bytes), offsets: symbols.offsets },
-    viewOf(json),
-  ];
+  const writer = new SeriesWriter(set, symbols, json);
   for (let series = 0; series < places.length; series++) {
     const at = places[series] as number;
-    if (at > 0) writeSeries(set, series, source, target, at);
+    if (at > 0) writer.write(series, at);
   }
   json[0] = 0x5b;
   json[json.length - 1] = 0x5d;
@@ -146,24 +145,60 @@ function jsonSizes(
   return sizes;
 }
 
-function writeSeries(
-  { labels, labelOffsets }: EncodedSeriesSet,
-  series: number,
-  { view, offsets }: { readonly view: DataView; readonly offsets: Uint32Array },
-  json: DataView,
-  start: number,
-): void {
-  let at = start;
-  json.setUint8(at++, 0x7b);
-  const first = 2 * (labelOffsets[series] as number);
-  const end = 2 * (labelOffsets[series + 1] as number);
-  for (let i = first; i < end; i++) {
-    if (i > first) json.setUint8(at++, i % 2 === 0 ? COMMA : COLON);
-    const symbol = labels[i] as number;
-    json.setUint8(at++, QUOTE);
-    at = copyShort(json, at, view, offsets[symbol] as number, offsets[symbol + 1] as number);
-    json.setUint8(at++, QUOTE);
+/** Neighbours share most of their symbols, so each run of those is copied from the series before. */
+class SeriesWriter {
+  readonly #set: EncodedSeriesSet;
+  readonly #symbols: DataView;
+  readonly #offsets: Uint32Array;
+  readonly #bytes: Uint8Array;
+  readonly #json: DataView;
+  readonly #previous = { first: 0, count: 0, at: 0 };
+
+  constructor(set: EncodedSeriesSet, { bytes, offsets }: TextColumn, json: Uint8Array) {
+    this.#set = set;
+    this.#symbols = viewOf(bytes);
+    this.#offsets = offsets;
+    this.#bytes = json;
+    this.#json = viewOf(json);
   }
-  json.setUint8(at++, 0x7d);
-  json.setUint8(at, COMMA);
+
+  /** Each symbol takes its quotes and the character before them. */
+  write(series: number, start: number): void {
+    const { labels, labelOffsets } = this.#set;
+    const [json, offsets, previous] = [this.#json, this.#offsets, this.#previous];
+    const first = 2 * (labelOffsets[series] as number);
+    const count = 2 * (labelOffsets[series + 1] as number) - first;
+    let at = start;
+    let runStart = previous.at;
+    let runEnd = runStart;
+    for (let i = 0; i < count; i++) {
+      const symbol = labels[first + i] as number;
+      const other = i < previous.count ? (labels[previous.first + i] as number) : -1;
+      const otherBytes = other < 0 ? 0 : 3 + lengthOf(offsets, other);
+      if (symbol === other) {
+        runEnd += otherBytes;
+        continue;
+      }
+      at = this.#repeat(at, runStart, runEnd);
+      runStart = runEnd += otherBytes;
+      json.setUint8(at++, i === 0 ? OBJECT_START : i % 2 === 0 ? COMMA : COLON);
+      json.setUint8(at++, QUOTE);
+      const from = offsets[symbol] as number;
+      at = copyShort(json, at, this.#symbols, from, offsets[symbol + 1] as number);
+      json.setUint8(at++, QUOTE);
+    }
+    at = this.#repeat(at, runStart, runEnd);
+    if (count === 0) json.setUint8(at++, OBJECT_START);
+    json.setUint8(at++, 0x7d);
+    json.setUint8(at, COMMA);
+    previous.first = first;
+    previous.count = count;
+    previous.at = start;
+  }
+
+  #repeat(at: number, from: number, to: number): number {
+    if (to - from <= SHORT_RUN_BYTES) return copyShort(this.#json, at, this.#json, from, to);
+    this.#bytes.copyWithin(at, from, to);
+    return at + to - from;
+  }
 }

@@ -10,16 +10,20 @@ function jsonOf(sets: readonly Labels[], limit = 0): string {
   return new TextDecoder().decode(runSeriesJob({ kind: "series", set, limit }));
 }
 
-const text = fc.oneof(
+const anyText = fc.oneof(
   fc.string({ unit: "grapheme", maxLength: 3 }),
   fc.constantFrom("\uffff", "\u{1f4a5}", '"', "1"),
 );
-const labelSets = fc.uniqueArray(
-  fc
-    .uniqueArray(fc.record({ name: text, value: text }), { selector: ({ name }) => name })
-    .map((labels) => labels.sort((left, right) => compareLabels([left], [right]))),
-  { selector: (labels) => JSON.stringify(labels), maxLength: 20 },
-);
+/** Neighbours then share runs of symbols, short and long. */
+const commonText = fc.constantFrom("a", "b", "long".repeat(10));
+const labelSetsOf = (text: fc.Arbitrary<string>) =>
+  fc.uniqueArray(
+    fc
+      .uniqueArray(fc.record({ name: text, value: text }), { selector: ({ name }) => name })
+      .map((labels) => labels.sort((left, right) => compareLabels([left], [right]))),
+    { selector: (labels) => JSON.stringify(labels), maxLength: 20 },
+  );
+const labelSets = fc.oneof(labelSetsOf(anyText), labelSetsOf(commonText));
 
 test("label sets as a plain sort and JSON.stringify write them", async () => {
   await fc.assert(
