@@ -11,10 +11,18 @@ interface Ring {
 export function watchBucketChanges(ring: Ring, clock: Clock): () => string {
   let last = "";
   let count = 0;
+  let seen: { readonly view: BucketChangesView; readonly second: number } | undefined;
   const current = (): string => {
-    const text = bucketChangesOf(ring.view, clock.nowMs());
-    if (text !== last) count++;
-    last = text;
+    const { view } = ring;
+    const nowMs = clock.nowMs();
+    // Every read asks. With the same view, the text changes only as its parts expire after a day.
+    const second = Math.floor(nowMs / 1000);
+    if (view !== seen?.view || second !== seen.second) {
+      seen = { view, second };
+      const text = bucketChangesOf(view, nowMs);
+      if (text !== last) count++;
+      last = text;
+    }
     return count === 0 ? "" : String(count);
   };
   ring.onChange(current);
