@@ -73,7 +73,10 @@ export class Process {
     const plain = this.#machine();
     const machine = { ...plain, ...requestResources(config, plain, registry) };
     this.#newHttp = () => new HttpServer(httpOptions(config), { ...machine, registry });
-    const http = { routes: (register: () => void) => this.#routes.push(register) };
+    const http = {
+      routes: (register: () => void) => this.#routes.push(register),
+      credentialsDigest: { value: "", onChange: () => {} },
+    };
     const build = () => ({ part: http as unknown as HttpServer });
     const ordered = inOrderOfNeed(MODULES, WANTED[options.role]).map((module) => {
       if (module.name === "deletionConfirmations")

@@ -75,6 +75,7 @@ export class Process {
     const http = {
       routes: (register: () => void) => this.#routes.push(register),
       files: { failures: [] },
+      credentialsDigest: { value: "", onChange: () => {} },
       onAnswer: () => {},
       shutdown: async () => {},
     };
