@@ -38,7 +38,7 @@ describe("retention and deletion", { concurrency: 2 }, () => {
     await using site = await ManualSite.create();
     await site.fillBucket([[400], [10], [9, "debug"], [5, "debug"]]);
     await site.override(
-      blocksOf("operate/retention.md", "Keep some data for less time", "yaml")[0],
+      blocksOf("operate/retention.md", "Keep a year, and then hourly data", "yaml")[0],
     );
     await using muninn = await site.start(QUICK_COMPACTOR);
     const query = async (text: string): Promise<string> => {
