@@ -8,7 +8,7 @@ import { test } from "node:test";
 import { Cluster } from "./harness/cluster.ts";
 import { ClusterNetwork } from "./harness/cluster-network.ts";
 import { temporaryFolder } from "./harness/folder.ts";
-import { pollUntil } from "./harness/poll.ts";
+import { delay, pollUntil } from "./harness/poll.ts";
 import { unlessNamespaces } from "./harness/requirements.ts";
 
 const TENANT = "ruled";
@@ -60,10 +60,9 @@ test("alerts neither flap nor lapse while a member is cut off, and no sample is 
     ],
   });
   const [healthy, cutOff] = [cluster.node("all-1"), cluster.node(CUT_OFF)];
-  // Both pushes have one time, or recording would wait for a third.
-  const samples = [{ timestampMs: Date.now(), value: 1 }];
-  const push = async (name: string): Promise<void> => {
-    await healthy.muninn.deliver(TENANT, [{ labels: { __name__: name }, samples }]);
+  const push = async (value: number): Promise<void> => {
+    const samples = [{ timestampMs: Date.now(), value }];
+    await healthy.muninn.deliver(TENANT, [{ labels: { __name__: "input" }, samples }]);
   };
   /** Waits until this alert of every group has had such a notification. */
   const allSent = async (name: string, how: string, isIt: (alert: Received) => boolean) => {
@@ -73,12 +72,12 @@ test("alerts neither flap nor lapse while a member is cut off, and no sample is 
     await pollUntil(`${name} ${how}`, WAIT_MS, () => (GROUPS.every(isSent) ? true : undefined));
     t.diagnostic(`${name} ${how}: ${Date.now() - startMs} ms`);
   };
-  await push("input");
+  await push(1);
   for (const name of GROUPS) {
     const rules = [
       { record: `recorded_${name}`, expr: "input * 2" },
       { alert: `Steady_${name}`, expr: `recorded_${name} > 0` },
-      { alert: `Ending_${name}`, expr: "input unless ended" },
+      { alert: `Ending_${name}`, expr: "input == 1" },
     ];
     const body = JSON.stringify({ name, interval: `${INTERVAL_MS}ms`, rules });
     const path = "/prometheus/config/v1/rules/ns";
@@ -91,7 +90,18 @@ test("alerts neither flap nor lapse while a member is cut off, and no sample is 
   );
 
   network.cut([CUT_OFF], MAJORITY);
-  await push("ended");
+  await push(2);
+  // After a second push, recording waits for the next.
+  const stopped = new AbortController();
+  const sending = (async (): Promise<void> => {
+    for (; !stopped.signal.aborted; await delay(INTERVAL_MS)) await push(2);
+  })();
+  await using _sender = {
+    [Symbol.asyncDispose]: (): Promise<void> => {
+      stopped.abort();
+      return sending;
+    },
+  };
   const cutOffHost = network.places[CUT_OFF]?.host;
   await allSent("Ending", "resolves", isResolved);
   const endedMs = Date.now();
