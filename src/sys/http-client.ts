@@ -1,4 +1,5 @@
 /** HTTP as a client, for the tools: small requests, whole answers, one timeout for both. */
+import type { Dispatcher } from "undici";
 import { firstErrorMessage } from "../base/errors.ts";
 
 export interface HttpClient {
@@ -53,8 +54,13 @@ export interface HttpAnswer {
 /** A ring of 10,000 instances with all their tokens stays below this. */
 const BODY_BYTES_MAX = 64 << 20;
 const FORM_TYPE = "application/x-www-form-urlencoded";
+/** undici would prefer HTTP/2. The timeouts and the detection of a cut response are tested with HTTP/1.1. */
+const HTTP_1 = { allowH2: false } as const;
 
 export class UndiciClient implements HttpClient, HttpByteClient {
+  /** For requests without TLS settings of their own. */
+  #shared: Dispatcher | undefined;
+
   async request({
     method,
     url,
@@ -71,7 +77,8 @@ export class UndiciClient implements HttpClient, HttpByteClient {
     const sent = form === undefined ? encodedForm : new URLSearchParams(form).toString();
     // Loaded when it is needed: the server starts without it.
     const { Agent, request } = await import("undici");
-    const dispatcher = tls === undefined ? undefined : new Agent({ connect: tls });
+    const own = tls && new Agent({ ...HTTP_1, connect: tls });
+    const dispatcher = own ?? (this.#shared ??= new Agent(HTTP_1));
     try {
       const response = await request(url, {
         method,
@@ -80,7 +87,7 @@ export class UndiciClient implements HttpClient, HttpByteClient {
           accept,
           ...(sent === undefined ? {} : { "content-type": FORM_TYPE }),
         },
-        ...(dispatcher && { dispatcher }),
+        dispatcher,
         body: sent ?? text ?? bytes ?? null,
         signal: AbortSignal.timeout(timeoutMs),
       });
@@ -98,17 +105,18 @@ export class UndiciClient implements HttpClient, HttpByteClient {
     } catch (error) {
       throw new Error(firstErrorMessage(error), { cause: error });
     } finally {
-      await dispatcher?.destroy();
+      await own?.destroy();
     }
   }
 
   async exchange({ url, timeoutMs, signal, ...sent }: HttpExchange): Promise<HttpBytes> {
     const timeout = AbortSignal.timeout(timeoutMs);
     try {
-      const { request } = await import("undici");
+      const { Agent, request } = await import("undici");
       const { statusCode, headers, body } = await request(url, {
         ...sent,
         method: "POST",
+        dispatcher: (this.#shared ??= new Agent(HTTP_1)),
         signal: signal === undefined ? timeout : AbortSignal.any([signal, timeout]),
       });
       const contentType = String(headers["content-type"] ?? "");

@@ -1,10 +1,13 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { createServer, type RequestListener } from "node:http";
+import { createSecureServer } from "node:http2";
 import type { AddressInfo } from "node:net";
 import { text } from "node:stream/consumers";
 import { type TestContext, test } from "node:test";
+import { getCACertificates, setDefaultCACertificates } from "node:tls";
 import { UndiciClient } from "../../src/sys/http-client.ts";
+import { pem } from "../testkit/tls/files.ts";
 
 async function serve(context: TestContext, answer: RequestListener): Promise<string> {
   const server = createServer(answer).listen(0, "127.0.0.1");
@@ -56,5 +59,30 @@ test("an answer without end is cut off", async (context) => {
   await assert.rejects(
     new UndiciClient().request({ method: "GET", url, accept, timeoutMs: 60_000 }),
     /the response is longer than 67108864 bytes/,
+  );
+});
+
+test("a server that offers HTTP/2 is spoken to in HTTP/1.1", async (context) => {
+  const options = { cert: pem("server"), key: pem("server.key"), allowHTTP1: true };
+  const server = createSecureServer(options, (request, response) => {
+    response.end(request.httpVersion);
+  }).listen(0, "127.0.0.1");
+  server.on("secureConnection", (socket) => context.after(() => socket.destroy()));
+  const authorities = getCACertificates();
+  context.after(() => setDefaultCACertificates(authorities));
+  context.after(() => server.close());
+  setDefaultCACertificates([pem("ca")]);
+  await once(server, "listening");
+  const url = `https://127.0.0.1:${(server.address() as AddressInfo).port}/`;
+  const client = new UndiciClient();
+  const tls = { ca: pem("ca"), cert: undefined, key: undefined };
+  const responses = [
+    await client.request({ method: "GET", url, accept, timeoutMs }),
+    await client.request({ method: "GET", url, accept, timeoutMs, tls }),
+    await client.exchange({ url, headers: {}, body: Uint8Array.of(1), timeoutMs }),
+  ];
+  assert.deepEqual(
+    responses.map(({ body }) => String(body)),
+    ["1.1", "1.1", "1.1"],
   );
 });
