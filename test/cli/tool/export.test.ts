@@ -4,6 +4,7 @@ import { test } from "node:test";
 import { changeDeletions } from "../../../src/blocks/deletions/deletions-store.ts";
 import { openRemoteBlock } from "../../../src/blocks/remote-block.ts";
 import { exportTool } from "../../../src/cli/tool/export/export.ts";
+import { writeCopyRecord } from "../../../src/replication/copy-record.ts";
 import { openLocalBlock } from "../../../src/tsdb/block/local-block.ts";
 import { isLossless } from "../../../src/tsdb/block/lossless.ts";
 import { formatTombstones } from "../../../src/tsdb/block/tombstones.ts";
@@ -18,7 +19,7 @@ type Samples = Record<string, [number, string][]>;
 
 async function exported(tenant: TestTenant, ...words: string[]) {
   const disk = new MemoryFileSystem();
-  for (const key of await tenant.keys()) {
+  for await (const { key } of tenant.bucket.list("")) {
     await disk.makeDirectory(`/bucket/${key.slice(0, key.lastIndexOf("/"))}`);
     await disk.writeFileAtomic(`/bucket/${key}`, (await tenant.bucket.get(key, 2 ** 30))!);
   }
@@ -164,4 +165,12 @@ test("a corrupt block, no match and wrong words are failures that say why", asyn
   const { code, text } = await exported(tenant);
   assert.equal(code, 1);
   assert.match(text, new RegExp(`Left out part of block ${key.split("/")[1]}: .*checksum`));
+});
+
+test("an export from a backup warns of the time that it may lack", async () => {
+  const { tenant } = await tenantWith([LINE]);
+  const backup = { of: "a", complete_until_ms: START_MS + DAY_MS };
+  await writeCopyRecord(tenant.bucket, { version: 1, kind: "copy", source: "a", backup });
+  assert.match((await exported(tenant)).text, /may lack samples after 2026-01-02T00:00:00Z/);
+  assert.doesNotMatch((await exported(tenant, "--end=2026-01-02T00:00:00Z")).text, /may lack/);
 });

@@ -45,9 +45,9 @@ export async function exportTool(
   const scratch = { files: machine.fileSystem, newPath, collectGarbage };
   // This loads the kernel and the planner, which --help does not need.
   const { exportTenant } = await import("./exporter.ts");
-  return await withStorage(config, machine, ({ bucket }) =>
+  return await withStorage(config, machine, ({ bucket, whole }) =>
     exportTenant(
-      { bucket, tenant, matchers, range, onlyExpired: values.expired, directory, scratch },
+      { bucket, whole, tenant, matchers, range, onlyExpired: values.expired, directory, scratch },
       machine,
     ),
   );

@@ -14,6 +14,8 @@ import { openRemoteBlock } from "../../../blocks/remote-block.ts";
 import type { Matcher } from "../../../model/matchers.ts";
 import type { Bucket } from "../../../objstore/bucket.ts";
 import { finestBlocks, planBlocks, RAW } from "../../../querier/sources/blocks/plan-blocks.ts";
+import { ADOPT, readAdoption } from "../../../replication/adoption.ts";
+import { readCopyRecord } from "../../../replication/copy-record.ts";
 import { CHUNKS_DIRECTORY, META_FILE } from "../../../tsdb/block/block-files.ts";
 import { formatBlockMeta } from "../../../tsdb/block/format-block-meta.ts";
 import { CommandError, type CommandMachine, EXIT, type ExitCode } from "../../command.ts";
@@ -27,6 +29,8 @@ import { SeriesExport } from "./series-export.ts";
 
 export interface ExportJob {
   readonly bucket: Bucket;
+  /** With the cluster's own objects. */
+  readonly whole: Bucket;
   readonly tenant: string;
   readonly matchers: readonly Matcher[];
   readonly range: TimeRange;
@@ -97,6 +101,12 @@ export async function exportTenant(job: ExportJob, machine: CommandMachine): Pro
   err(
     "Samples that only the ingesters have are not included. POST /ingester/flush?wait=true on each uploads them.",
   );
+  const { backup } = (await readCopyRecord(job.whole)) ?? {};
+  if (backup && backup.complete_until_ms <= range.maxTimeMs && !(await readAdoption(job.whole))) {
+    err(
+      `warning: the bucket is from a backup, and may lack samples after ${secondText(backup.complete_until_ms)}; once it is restored, ${ADOPT} accepts that`,
+    );
+  }
   const others = (await scratch.files.list(directory)).filter(
     (name) => isUlid(name) && !output.ulids.has(name),
   );
