@@ -35,15 +35,22 @@ export const bucketCopy: BenchProgram = {
       const words = ["tool", "bucket", "copy", "--backup", `--from=${from}`, `--to=${to}`];
       const copy = () => timed(process.execPath, `--import=${USAGE}`, LAUNCHER, ...words);
       const [first, second] = [await copy(), await copy()];
-      const [, count, peak] = /^ok: (\d+) blocks.*^usage \S+ (\S+)$/ms.exec(first.stdout) ?? [];
+      const [, count, cpu, peak] =
+        /^ok: (\d+) blocks.*^usage (\S+) (\S+)$/ms.exec(first.stdout) ?? [];
       if (Number(count) !== blocks) throw new Error(`the copy failed:\n${first.stdout}`);
       const plain = await timed("sh", "-c", 'cp -r "$0" "$1" && sync -f "$1"', from, `${to}-cp`);
       const of = `${blocks} blocks of ${series.toLocaleString("en-US")} series`;
       const speed = { id: `copy-speed-${id}`, what: `Copying ${of}`, unit: "MB/s" };
       const memory = { id: `copy-memory-${id}`, what: "Its peak memory", unit: "MiB", budget: 500 };
+      const cpuRow = {
+        id: `copy-cpu-${id}`,
+        what: `CPU for ${of}, ${megabytes.toFixed(0)} MB`,
+        unit: "s",
+      };
       const again = { id: `copy-again-${id}`, what: "A second run", unit: "s" };
       table.add(MUNINN.name, speed, megabytes / first.seconds);
       table.add("cp", speed, megabytes / plain.seconds);
+      table.add(MUNINN.name, cpuRow, Number(cpu));
       table.add(MUNINN.name, memory, Number(peak) / 2 ** 20);
       table.add(MUNINN.name, again, second.seconds);
     }

@@ -15,6 +15,7 @@ import {
   sampleTimeMs,
   sampleValue,
 } from "../loadgen/block-source.ts";
+import { cpuSeconds } from "../process-usage.ts";
 import { MUNINN, PROMETHEUS, VICTORIA_METRICS } from "../servers/kinds.ts";
 import { Server } from "../servers/server.ts";
 import { type BenchContext, type BenchProgram, scaled } from "./program.ts";
@@ -58,12 +59,14 @@ async function run({ name, series, days }: Size, { table, scale }: BenchContext)
       const row = { id: `${name}-${id}-${figure}`, what: `${what}: ${text}`, unit, ...budget };
       table.add(MUNINN.name, row, value);
     };
-    const { seconds, cpuSeconds, peakMiB } = await timedTool(words, expected);
+    const { seconds, cpuSeconds: cpu, peakMiB } = await timedTool(words, expected);
     add("speed", "samples", "million/s", samples / 1e6 / seconds);
-    add("cpu", "CPU of the tool", "s", cpuSeconds);
+    add("cpu", "CPU of the tool", "s", cpu);
     add("memory", "peak memory", "MiB", peakMiB);
     if (days === 1) return;
-    const day = await timedTool([...words, `--start=${newestMs / 1000}`], "");
+    // A tenant of its own, so that the import does the same work.
+    const other = words.map((word) => word.replace(/^--tenant=/, "$&day-"));
+    const day = await timedTool([...other, `--start=${newestMs / 1000}`], "");
     add("day-memory", `peak memory for one of the ${days} days`, "MiB", day.peakMiB);
   };
   const data = join(folder.path, "data");
@@ -95,6 +98,19 @@ async function run({ name, series, days }: Size, { table, scale }: BenchContext)
   await fill(victoria.url, loads, samples);
   const words = importOf(`${victoria.url}/api/v1/export`, "b");
   await measure("json", `Import from ${VICTORIA_METRICS.name}`, words, imported);
+  // As on a day on which senders wrote to both, the tool looks up the exact values.
+  const serverSeconds = cpuSeconds(muninn.program.pid);
+  const again = await timedTool([...words, `--start=${newestMs / 1000}`], "The counts match");
+  const rowOf = (id: string, what: string, unit: string) => ({
+    id: `${name}-overlap-${id}`,
+    what: `A day of ${VICTORIA_METRICS.name} that the tenant has too: ${what}`,
+    unit,
+  });
+  table.add(MUNINN.name, rowOf("cpu", "CPU of the tool", "s"), again.cpuSeconds);
+  const used = cpuSeconds(muninn.program.pid) - serverSeconds;
+  table.add(MUNINN.name, rowOf("server-cpu", "CPU of the server", "s"), used);
+  const memory = { ...rowOf("memory", "peak memory", "MiB"), budget: MEMORY_MIB_MAX };
+  table.add(MUNINN.name, memory, again.peakMiB);
 }
 
 async function prometheusWith(loads: readonly BlockLoad[], folder: string): Promise<Prometheus> {
