@@ -7,6 +7,7 @@
  */
 
 import { ByteWriter } from "../../../base/byte-writer.ts";
+import type { TimeRange } from "../../../base/time-range.ts";
 import type { EncodedChunk } from "../../../kernel/host/chunk-kernel.ts";
 import { dayOf } from "../../../tsdb/block/pack-chunks.ts";
 import { SampleCodec, type Samples } from "../../../tsdb/block/sample-codec.ts";
@@ -21,6 +22,8 @@ export interface SplitterOptions {
   /** The server refuses later samples, and those before 1970. */
   readonly nowMs: number;
   readonly partBytesMax?: number | undefined;
+  /** Gets each series that is added, with the times of its first and last sample. */
+  readonly onSeries?: (labels: Uint8Array, range: TimeRange) => void;
 }
 
 export class DaySplitter {
@@ -111,6 +114,9 @@ export class DaySplitter {
 
   #add(labels: Uint8Array, chunks: readonly EncodedChunk[]): void {
     const entry = this.#entry;
+    const [first, last] = [chunks[0], chunks.at(-1)];
+    if (first === undefined || last === undefined) return;
+    this.#options.onSeries?.(labels, { minTimeMs: first.minTimeMs, maxTimeMs: last.maxTimeMs });
     for (let from = 0, to = 0; from < chunks.length; from = to) {
       const day = dayOf((chunks[from] as EncodedChunk).minTimeMs);
       while (to < chunks.length && dayOf((chunks[to] as EncodedChunk).minTimeMs) === day) to++;

@@ -23,6 +23,7 @@ import { ResumeFile } from "./resume-file.ts";
 import { Sender } from "./sender.ts";
 import type { Source, SourceBlock, SourceHead } from "./source.ts";
 import type { Scratch } from "./spill.ts";
+import { StoredValues } from "./stored-values.ts";
 import { expiryMs, limitWarnings, replicaLabel, type TenantLimits } from "./tenant-limits.ts";
 import { Refusal, type UploadClient } from "./upload-client.ts";
 import { Verdict } from "./verdict.ts";
@@ -316,21 +317,30 @@ export class Importer {
 
   async #upload(resume: ResumeFile): Promise<void> {
     const { client, scratch, partBytesMax } = this.#job;
-    const sender = new Sender({ nowMs: this.#nowMs, partBytesMax }, scratch, client);
+    const stored = StoredValues.of({
+      queries: this.#queries,
+      limits: this.#limits,
+      nowMs: this.#nowMs,
+    });
+    const sender = new Sender({ nowMs: this.#nowMs, partBytesMax }, scratch, client, stored);
     const heads = this.#heads.map(({ source }) => source);
     const sizeBytes = totalBytes([...this.#verified.keys()], heads);
     const progress = new Progress("Uploading", sizeBytes, this.#machine);
     for (const head of this.#heads) {
       const onProgress = this.#next(progress, logBytesOf(head.source));
       let source = 0;
-      const { tally, probes } = await sender.send(this.#labelsOf().labels, async (splitter) => {
-        const add = ({ labels, samples }: ReplayedSeries): Promise<void> | undefined => {
-          splitter.addSamples(labels, samples);
-          return splitter.needsFlush ? splitter.flush() : undefined;
-        };
-        source = await head.replay(add, onProgress, this.#verdict);
-      });
+      const { tally, probes, losses } = await sender.send(
+        this.#labelsOf().labels,
+        async (splitter) => {
+          const add = ({ labels, samples }: ReplayedSeries): Promise<void> | undefined => {
+            splitter.addSamples(labels, samples);
+            return splitter.needsFlush ? splitter.flush() : undefined;
+          };
+          source = await head.replay(add, onProgress, this.#verdict);
+        },
+      );
       this.#verdict.add({ ...tally, source }, probes);
+      for (const loss of losses) this.#verdict.lose(loss);
       await head.close();
     }
     for (const [block, { samples }] of this.#verified) {
@@ -339,8 +349,10 @@ export class Importer {
       const sent = await sender.send(labels, (splitter) => splitBlock(block, splitter, onProgress));
       const tally = { ...sent.tally, source: samples };
       this.#verdict.add(tally, sent.probes);
-      // A changed retention or a later run may let the others in.
-      if (sent.lastUlid !== undefined && tally.expired + tally.misdated === 0) {
+      for (const loss of sent.losses) this.#verdict.lose(loss);
+      // A changed retention or a later run may let the others in, and a loss must be reported again.
+      const isFinal = tally.expired + tally.misdated + sent.losses.length === 0;
+      if (sent.lastUlid !== undefined && isFinal) {
         await resume.add(block, { lastUlid: sent.lastUlid, tally, probes: sent.probes.slice(-1) });
       }
     }

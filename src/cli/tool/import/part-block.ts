@@ -41,7 +41,12 @@ export class PartBlocks {
     this.#scratch = scratch;
   }
 
-  async build(part: Uint8Array, external: ExternalLabels): Promise<PartBlock> {
+  /** `inspect` gets each batch of series, before and after its chunks are merged. */
+  async build(
+    part: Uint8Array,
+    external: ExternalLabels,
+    inspect?: (set: EncodedSeriesSet, merged: EncodedSeriesSet) => Promise<void>,
+  ): Promise<PartBlock> {
     this.#scratch.collectGarbage();
     const series = new PartSeries(part, external);
     this.#scratch.collectGarbage();
@@ -58,6 +63,7 @@ export class PartBlocks {
       for (const set of series.batches()) {
         const merged = this.#merger.merge(set);
         if (merged !== set) duplicates += samplesIn(set) - samplesIn(merged);
+        await inspect?.(set, merged);
         minTimeMs = Math.min(minTimeMs, minOf(set.chunkMinTimesMs));
         maxTimeMs = Math.max(maxTimeMs, maxOf(set.chunkMaxTimesMs) + 1);
         this.#picker.add(merged);

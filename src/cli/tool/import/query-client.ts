@@ -1,12 +1,14 @@
-/** Reads the stored samples of one series through the query API, as the tenant's users would. */
+/** Reads the stored samples of given series through the query API, as the tenant's users would. */
 import * as z from "zod";
 import { errorMessage } from "../../../base/errors.ts";
 import { tryParseJson } from "../../../base/parse-json.ts";
 import type { TimeRange } from "../../../base/time-range.ts";
-import type { Labels } from "../../../model/labels.ts";
+import { formatLabels, type Labels, labelValue, METRIC_NAME } from "../../../model/labels.ts";
+import { type Matcher, quoteRegex } from "../../../model/matchers.ts";
 import { selectorText } from "../../../promql/syntax/printer.ts";
 import type { HttpAnswer, HttpClient } from "../../../sys/http-client.ts";
 import { CommandError, type CommandMachine } from "../../command.ts";
+import { harmless } from "../table.ts";
 import { reasonOf } from "./upload-client.ts";
 
 const TIMEOUT_MS = 150_000;
@@ -20,7 +22,7 @@ const MATRIX = z.object({
     result: z.array(
       z.object({
         metric: z.record(z.string(), z.string()),
-        values: z.array(z.tuple([z.number(), z.string()])).default([]),
+        values: z.custom<[number, string][]>(arePoints).default([]),
         histograms: z.array(z.tuple([z.number(), z.object({ sum: z.string() })])).default([]),
       }),
     ),
@@ -65,8 +67,48 @@ export class QueryClient {
     return !NO_NAMES.safeParse(tryParseJson((await this.#query(range, "labels")).body)).success;
   }
 
-  async read(labels: Labels, { minTimeMs, maxTimeMs }: TimeRange): Promise<Stored | QueryProblem> {
-    const matchers = labels.map((label) => ({ ...label, type: "=" as const }));
+  async read(labels: Labels, range: TimeRange): Promise<Stored | QueryProblem> {
+    const found = await this.#select([labels], range);
+    return "problem" in found ? found : (found[0] as Stored);
+  }
+
+  /** A query costs much more than a series in it, so those of a metric share one. One that meets a limit is divided. */
+  async readAll<Series extends { readonly labels: Labels }>(
+    all: readonly Series[],
+    range: TimeRange,
+  ): Promise<Map<Series, Stored> | QueryProblem> {
+    const kinds = Map.groupBy(all, ({ labels }) =>
+      JSON.stringify([labelValue(labels, METRIC_NAME), labels.map(({ name }) => name)]),
+    );
+    const stored = new Map<Series, Stored>();
+    for (let left = [...kinds.values()], some = left.pop(); some !== undefined; some = left.pop()) {
+      const found = await this.#select(
+        some.map(({ labels }) => labels),
+        range,
+      );
+      const middle = some.length >> 1;
+      if (!("problem" in found))
+        some.forEach((series, i) => stored.set(series, found[i] as Stored));
+      else if (middle > 0) left.push(some.slice(middle), some.slice(0, middle));
+      else {
+        const name = harmless(formatLabels(some[0]?.labels ?? []));
+        return { ...found, problem: `the query for ${name} fails: ${found.problem}` };
+      }
+    }
+    return stored;
+  }
+
+  /** The series must have the same label names, in the same order. */
+  async #select(
+    all: readonly Labels[],
+    { minTimeMs, maxTimeMs }: TimeRange,
+  ): Promise<Stored[] | QueryProblem> {
+    const names = (all[0] ?? []).map(({ name }) => name);
+    const matchers = names.map((name, at): Matcher => {
+      const values = [...new Set(all.map((labels) => labels[at]?.value ?? ""))];
+      if (values.length === 1) return { type: "=", name, value: values[0] as string };
+      return { type: "=~", name, value: values.map(quoteRegex).join("|") };
+    });
     const answer = await this.#query({
       query: `${selectorText({ metric: "", matchers })}[${maxTimeMs - minTimeMs + 1}ms]`,
       time: new Date(maxTimeMs).toISOString(),
@@ -76,15 +118,21 @@ export class QueryClient {
     });
     const result = MATRIX.safeParse(tryParseJson(answer.body)).data?.data.result;
     if (result === undefined) return problemOf(answer);
-    // The selector also matches series with further labels.
-    const series = result.find(({ metric }) => Object.keys(metric).length === labels.length);
-    const sums = (series?.histograms ?? []).map(([time, { sum }]) => [time, sum] as const);
-    return new Map(
-      [...(series?.values ?? []), ...sums].map(([time, text]) => [
-        Math.round(time * 1000),
-        Number(text.replace("Inf", "Infinity")),
-      ]),
+    // The selector also matches series with further labels, and other combinations of the values.
+    const byValues = new Map(
+      result
+        .filter(({ metric }) => Object.keys(metric).length === names.length)
+        .map((series) => [JSON.stringify(names.map((name) => series.metric[name])), series]),
     );
+    return all.map((labels) => {
+      const series = byValues.get(JSON.stringify(labels.map(({ value }) => value)));
+      const stored = new Map<number, number>();
+      for (const [time, text] of series?.values ?? [])
+        stored.set(Math.round(time * 1000), numberOf(text));
+      for (const [time, { sum }] of series?.histograms ?? [])
+        stored.set(Math.round(time * 1000), numberOf(sum));
+      return stored;
+    });
   }
 
   /** Status 0: there was no response, and the body says why. */
@@ -121,6 +169,18 @@ export async function connectQueries(
   if (flag !== undefined || found.isPassing) throw new CommandError(text);
   machine.err(`warning: the data will not be read back: ${text}`);
   return undefined;
+}
+
+/** Several times faster than a schema for each point. */
+function arePoints(list: unknown): boolean {
+  return (
+    Array.isArray(list) &&
+    list.every((point) => typeof point?.[0] === "number" && typeof point[1] === "string")
+  );
+}
+
+function numberOf(text: string): number {
+  return Number(text.endsWith("Inf") ? `${text}inity` : text);
 }
 
 function isPassing({ status }: HttpAnswer): boolean {

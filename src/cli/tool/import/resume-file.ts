@@ -13,12 +13,16 @@ const TALLY = z.object({
   source: z.number(),
   /** Samples that were not sent or stored, by reason. */
   duplicate: z.number(),
+  /** Those of the duplicates that had another value. */
+  conflicting: z.number().default(0),
   misdated: z.number(),
   expired: z.number(),
   /** Blocks that were sent now, that the server had already, and that it gave no counts for. */
   uploaded: z.number(),
   present: z.number(),
   uncounted: z.number(),
+  /** Blocks of the source of which not all samples were compared with the tenant's. */
+  uncompared: z.number().default(0),
   sentSeries: z.number(),
   storedSeries: z.number(),
   storedSamples: z.number(),

@@ -1,11 +1,15 @@
 /** Sends the series of one block or WAL. It builds the next block while the server takes the last. */
 import { pushAll } from "../../../base/arrays.ts";
+import { SampleCodec } from "../../../tsdb/block/sample-codec.ts";
+import { harmless } from "../table.ts";
 import { DaySplitter, type SplitterOptions } from "./day-splitter.ts";
 import type { ExternalLabels } from "./external-labels.ts";
+import { countConflicts, type Finding, SplitSeries } from "./merged-series.ts";
 import { type PartBlock, PartBlocks } from "./part-block.ts";
 import type { Probe } from "./probes.ts";
 import { emptyTally, type Tally } from "./resume-file.ts";
 import type { Scratch } from "./spill.ts";
+import type { StoredValues } from "./stored-values.ts";
 import type { UploadClient } from "./upload-client.ts";
 
 export interface Sent {
@@ -14,6 +18,8 @@ export interface Sent {
   readonly lastUlid: string | undefined;
   /** Of the blocks that the server stored. */
   readonly probes: readonly Probe[];
+  /** For `Verdict.lose`. */
+  readonly losses: readonly string[];
 }
 
 export class Sender {
@@ -21,8 +27,17 @@ export class Sender {
   readonly #scratch: Scratch;
   readonly #client: UploadClient;
   readonly #blocks: PartBlocks;
+  readonly #stored: StoredValues | undefined;
+  readonly #codec = new SampleCodec();
 
-  constructor(options: SplitterOptions, scratch: Scratch, client: UploadClient) {
+  /** `stored`: if the tenant can be queried. */
+  constructor(
+    options: SplitterOptions,
+    scratch: Scratch,
+    client: UploadClient,
+    stored: StoredValues | undefined,
+  ) {
+    this.#stored = stored;
     this.#options = options;
     this.#scratch = scratch;
     this.#client = client;
@@ -39,8 +54,16 @@ export class Sender {
       probes: [],
     };
     let upload: Promise<void> = Promise.resolve();
-    const splitter = new DaySplitter(this.#options, this.#scratch, async (part) => {
-      const block = await this.#blocks.build(part, labels);
+    const conflicts: Finding = { count: 0 };
+    const differing: Finding = { count: 0 };
+    const split = new SplitSeries(labels, this.#scratch);
+    const options = { ...this.#options, onSeries: split.add.bind(split) };
+    const splitter = new DaySplitter(options, this.#scratch, async (part) => {
+      await split.endPart();
+      const block = await this.#blocks.build(part, labels, async (set, merged) => {
+        if (merged !== set) countConflicts(set, this.#codec, conflicts);
+        await this.#stored?.compare(merged, differing);
+      });
       await upload;
       upload = this.#upload(block, sent.tally).then((isStored) => {
         if (!isStored) return;
@@ -50,15 +73,21 @@ export class Sender {
       // The next await of it reports a failure.
       upload.catch(() => undefined);
     });
+    let overlapping: Finding;
     try {
       await addSeries(splitter);
       await splitter.finish();
+      overlapping = await split.overlapping();
     } finally {
+      await split.close();
       await splitter.close();
       await upload;
     }
     sent.tally.misdated = splitter.misdated;
-    return sent;
+    sent.tally.conflicting = conflicts.count;
+    this.#stored?.endBlock();
+    if (this.#stored?.isPartial) sent.tally.uncompared++;
+    return { ...sent, losses: lossesOf(conflicts, overlapping, differing) };
   }
 
   async #upload(block: PartBlock, tally: Tally): Promise<boolean> {
@@ -76,4 +105,26 @@ export class Sender {
     tally.storedSamples += outcome.counts?.samples ?? numSamples;
     return true;
   }
+}
+
+function lossesOf(conflicts: Finding, overlapping: Finding, differing: Finding): string[] {
+  const cause =
+    "Two series of the source get the same labels if only one has an external label itself. To keep both, import with another name or value for that label.";
+  const losses: string[] = [];
+  if (conflicts.count > 0) {
+    losses.push(
+      `Left out ${conflicts.count} samples that have the series and time of another, but a different value, as in ${harmless(conflicts.example ?? "")}.\n${cause}`,
+    );
+  }
+  if (overlapping.count > 0) {
+    losses.push(
+      `${overlapping.count} series, such as one of ${harmless(overlapping.example ?? "")}, overlap another with the same labels. Where both have a sample at one time, queries return only one.\n${cause}`,
+    );
+  }
+  if (differing.count > 0) {
+    losses.push(
+      `${differing.count} samples differ from those that the tenant has for their series and time, and queries return only one value: ${harmless(differing.example ?? "")}.\nTo replace samples, delete them first. To keep both, import with an external label.`,
+    );
+  }
+  return losses;
 }

@@ -96,12 +96,17 @@ export class Verdict {
 
   #compare(isCounted: boolean): boolean {
     const { out, err } = this.#machine;
-    const { source, duplicate, misdated, expired, uploaded, present } = this.#tally;
+    const { source, duplicate, conflicting, misdated, expired, uploaded, present } = this.#tally;
     const { sentSeries, storedSeries, storedSamples } = this.#tally;
     out(`Uploaded ${uploaded} blocks; the server had ${present} more already.`);
     this.#printSkipped();
-    if (duplicate > 0) {
-      out(`Merged ${duplicate} samples of series that the external labels made equal.`);
+    if (duplicate > conflicting) {
+      out(
+        `Merged ${duplicate - conflicting} samples of series that the external labels made equal.`,
+      );
+    }
+    if (this.#tally.uncompared > 0) {
+      out("The tenant had samples of these times, and only some were compared with the source's.");
     }
     const samples = source - duplicate - misdated - expired;
     if (samples === 0) {

@@ -11,7 +11,9 @@ import { userLimits } from "../../../../src/config/print.ts";
 import { HTTP_DEFAULTS } from "../../../../src/http/options.ts";
 import { requestParameters } from "../../../../src/http/parameters.ts";
 import { HttpServer } from "../../../../src/http/server.ts";
+import { compileMatcher } from "../../../../src/model/compiled-matcher.ts";
 import type { Limits } from "../../../../src/model/limits.ts";
+import { parseSeriesSelector } from "../../../../src/promql/syntax/series-selector.ts";
 import type { HttpAnswer, HttpRequest } from "../../../../src/sys/http-client.ts";
 import type { BlockMeta } from "../../../../src/tsdb/block/block-meta.ts";
 import { writeBlock } from "../../../../src/tsdb/block/block-writer.ts";
@@ -83,17 +85,21 @@ export class Rig {
     });
   }
 
-  /** Stands in for a querier: a selector of equal labels, with a range. */
+  /** Stands in for a querier: a selector with a range. */
   async #query(parameters: { get(name: string): string | null | undefined }): Promise<object> {
-    const [, selector, rangeMs] = /^\{(.*)\}\[(\d+)ms\]$/.exec(parameters.get("query") ?? "") ?? [];
+    const [, selector, rangeMs] = /^(\{.*\})\[(\d+)ms\]$/.exec(parameters.get("query") ?? "") ?? [];
     if (selector === undefined) return { status: "success" };
-    const key = selector.replaceAll('"', "");
+    const matchers = parseSeriesSelector(selector);
     const endMs = Date.parse(parameters.get("time") ?? "");
-    const values = ((await this.stored()).series[key] ?? [])
-      .filter(([timeMs]) => endMs - Number(rangeMs) < timeMs && timeMs <= endMs)
-      .map(([timeMs, value]) => [timeMs / 1000, value.replace("Infinity", "Inf")]);
-    const metric = Object.fromEntries(key.split(",").map((pair) => pair.split("=")));
-    return { status: "success", data: { result: [{ metric, values }] } };
+    const result = Object.entries((await this.stored()).series).flatMap(([key, samples]) => {
+      const metric = Object.fromEntries(key.split(",").map((pair) => pair.split("=")));
+      if (!matchers.every((one) => compileMatcher(one).matches(metric[one.name] ?? ""))) return [];
+      const values = samples
+        .filter(([timeMs]) => endMs - Number(rangeMs) < timeMs && timeMs <= endMs)
+        .map(([timeMs, value]) => [timeMs / 1000, value.replace("Infinity", "Inf")]);
+      return [{ metric, values }];
+    });
+    return { status: "success", data: { result } };
   }
 
   /** Writes a block into `data`, and returns its directory. */

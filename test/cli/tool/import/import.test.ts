@@ -300,3 +300,22 @@ test("an import whose counts were not compared is still read back", async () => 
   assert.match(text, /Queries return the 9 samples.*counts were not compared/s);
   assert.doesNotMatch(text, /The counts match/);
 });
+
+test("the upload API names a series that it cannot read, and acknowledges none of its block", async () => {
+  const rig = new Rig();
+  await rig.block(
+    1,
+    ["a", "b"].map((id) => [{ ...UP, id }, hourly(2, 3)]),
+  );
+  rig.proxy = ({ url, bytes }, pass) => {
+    if (url.includes("path=chunks") && bytes) bytes[bytes.length - 1]! ^= 1;
+    return pass();
+  };
+  const { code, text } = await rig.run("data");
+  assert.equal(code, 1, text);
+  assert.match(text, /in series up\{id="b"\}; muninn tool import takes the other series/);
+  assert.deepEqual((await rig.stored()).metas, []);
+  rig.proxy = (_, pass) => pass();
+  assert.equal((await rig.run("data")).code, 0);
+  assert.equal(Object.keys((await rig.stored()).series).length, 2);
+});

@@ -84,7 +84,7 @@ export class UrlRig extends Rig {
     if (refusal !== undefined) return refusal;
     const parts = questions.map((question) => ({
       set: setOf(this.#select(question, this.clips)),
-      minTimeMs: 0,
+      minTimeMs: -Infinity,
       maxTimeMs: Infinity,
     }));
     const result = runReadJob({ kind: "remote-read", format: this.format, parts, samplesMax: 1e6 });

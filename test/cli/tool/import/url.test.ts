@@ -201,9 +201,69 @@ test("VictoriaMetrics' rounded values give way to the tenant's exact ones", asyn
   await assertStopped(rig, /Queries do not return what was imported/, EXPORT, "--start=1d");
 });
 
+test("one query finds the exact values of a metric's series, and is divided if it meets a limit [slow]", async () => {
+  const seriesOf = (fraction: number): SourceSeries[] =>
+    ["a.b", "a|b", "axb", "é(", "c"].map((id, i) => [
+      { __name__: "m", id, ...(id !== "c" && { side: `${i % 2}` }) },
+      since(3, i + fraction),
+    ]);
+  for (const [isLimited, queries] of [
+    [false, 2],
+    [true, 8],
+  ] as const) {
+    const rig = rigWith(seriesOf(0.123456789012345));
+    await assertImported(rig, SOURCE, "--start=4d");
+    const [serve, blocks] = [rig.proxy, (await rig.stored()).metas];
+    let count = 0;
+    rig.proxy = async (request, pass) => {
+      const query = request.url.includes("/prometheus/") ? (request.form?.["query"] ?? "") : "";
+      if (query.endsWith("[86400000ms]")) count++;
+      const isRefused = isLimited && query.includes("=~");
+      return isRefused ? { status: 422, body: "a limit" } : await serve(request, pass);
+    };
+    rig.series = seriesOf(0.123456789012);
+    assert.equal((await rig.run(EXPORT, "--start=4d")).code, 0);
+    // With the exact values, it is the same block.
+    assert.deepEqual([(await rig.stored()).metas, count], [blocks, queries]);
+  }
+});
+
+test("VictoriaMetrics' newest samples wait for the exact ones that a sender has in flight", async () => {
+  const scrapes = (...values: number[]): SourceSeries[] => [
+    [{ __name__: "a" }, values.map((value, i) => [NOW_MS - 45_000 + 15_000 * i, value])],
+  ];
+  const exact = [1.234567890123456, 2.234567890123456, 3.234567890123456];
+  // The samples that the tenant has after so many of the tool's polls. The last sender needs over a minute.
+  for (const arrivals of [{ 0: 1, 5: 3 }, { 5: 3 }, { 0: 1, 50: 2, 100: 3 }]) {
+    const rig = rigWith(scrapes(1.23456789012, 2.23456789012, 3.23456789012));
+    const serve = rig.proxy;
+    let [polls, pushed] = [0, 0];
+    rig.proxy = async (request, pass) => {
+      const { url, form } = request;
+      const isUploaded = rig.events.some((event) => event.endsWith("/finish"));
+      if (!url.includes("/prometheus/") || form?.["query"] === "1" || isUploaded)
+        return await serve(request, pass);
+      pushed = (arrivals as Record<number, number>)[polls++] ?? pushed;
+      const [, samples] = scrapes(...exact.slice(0, pushed))[0]!;
+      const values = samples.map(([timeMs, value]) => [timeMs / 1000, JSON.stringify(value)]);
+      const names = pushed > 0 ? ["__name__"] : [];
+      const result = [{ metric: { __name__: "a" }, values }];
+      const data = url.endsWith("/labels") ? names : { result };
+      return { status: 200, body: JSON.stringify({ data }) };
+    };
+    const { code, text } = await rig.run(EXPORT, "--start=1d");
+    assert.equal(code, 0, text);
+    rig.series = scrapes(...exact);
+    assert.deepEqual((await rig.stored()).series, rig.expected);
+  }
+  // Without a sender the wait ends.
+  const text = await assertImported(rigWith(scrapes(0.5, 1.5, 2.5)), EXPORT, "--start=1d");
+  assert.match(text, /Waiting for senders/);
+});
+
 test("samples in the future are a loss, unless they are about to be present or not selected", async () => {
   for (const url of [SOURCE, EXPORT]) {
-    const times = [-HOUR_MS, 60_000, HOUR_MS, 400 * DAY_MS];
+    const times = [-HOUR_MS, 60_000, HOUR_MS, 40_000 * DAY_MS];
     const rig = rigWith([[{ __name__: "a" }, times.map((aheadMs) => [NOW_MS + aheadMs, 1])]]);
     await assertStopped(
       rig,
@@ -212,6 +272,20 @@ test("samples in the future are a loss, unless they are about to be present or n
       "--start=1d",
     );
     assert.equal((await rig.run(url, "--start=1d", "--end=0s")).code, 0);
+  }
+});
+
+test("samples before 1970 are a loss, unless they are not selected", async () => {
+  for (const format of ["chunks", "samples"] as const) {
+    const times = [-30_000 * DAY_MS, -DAY_MS, -1, 0, NOW_MS - HOUR_MS];
+    const rig = rigWith([[{ __name__: "a" }, times.map((timeMs) => [timeMs, 1])]]);
+    Object.assign(rig, { format, clips: false });
+    await assertStopped(rig, /Left out 3 samples that are before 1970/, SOURCE);
+    await assertStopped(rig, /Left out 2 samples that are before 1970/, SOURCE, "--start=-86400");
+    assert.equal((await rig.run(SOURCE, "--start=0")).code, 0);
+    rig.refuse = ({ minTimeMs, maxTimeMs }) =>
+      maxTimeMs - minTimeMs > 30_000 * DAY_MS ? { status: 400, body: "too long" } : undefined;
+    await assertStopped(rig, /Left out 2 samples that are before 1970/, SOURCE);
   }
 });
 

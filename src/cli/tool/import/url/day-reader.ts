@@ -103,6 +103,20 @@ export class DayReader {
     return sum;
   }
 
+  /** The samples in a range of any length, by one request. Undefined: the source does not say for certain. */
+  async count(range: TimeRange): Promise<number | undefined> {
+    if (range.minTimeMs > range.maxTimeMs) return 0;
+    try {
+      await this.#fetch({ ...range, matchers: everyName(this.#source.matchers) });
+      return (await this.#spool.replay(undefined, () => undefined)).samples;
+    } catch (error) {
+      if (failureOf(error) === undefined) throw error;
+      return undefined;
+    } finally {
+      await this.#spool.clear();
+    }
+  }
+
   /** Whether the source has a sample like the probe's last. False also if it does not say for certain. */
   async has({ labels, times }: Probe): Promise<boolean> {
     const timeMs = times.at(-1) as number;

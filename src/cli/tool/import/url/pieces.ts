@@ -32,7 +32,7 @@ export function questionOf(
   range: TimeRange,
   selected: readonly Matcher[],
 ): ReadQuestion | undefined {
-  const midnightMs = range.minTimeMs - (range.minTimeMs % DAY_MS);
+  const midnightMs = Math.floor(range.minTimeMs / DAY_MS) * DAY_MS;
   const minTimeMs = Math.max(range.minTimeMs, midnightMs + fromMs);
   const maxTimeMs = Math.min(range.maxTimeMs, midnightMs + toMs - 1);
   const matchers = everyName(selected);

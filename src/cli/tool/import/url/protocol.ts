@@ -1,4 +1,5 @@
 /** What the protocols of an import from a URL have in common. */
+import type { TimeRange } from "../../../../base/time-range.ts";
 import type { Label } from "../../../../model/labels.ts";
 import type { Matcher } from "../../../../model/matchers.ts";
 import type { Samples } from "../../../../tsdb/block/sample-codec.ts";
@@ -13,6 +14,8 @@ export type RemoteSeries =
 export type OnSeries = (series: Iterable<RemoteSeries>) => Promise<boolean>;
 
 export interface Protocol {
+  /** The times that such a source can store and be asked for. */
+  readonly times: TimeRange;
   /** Rejects with a SourceFailure unless the response was complete, or `onSeries` ended it. A series may come in parts. */
   read(question: ReadQuestion, onSeries: OnSeries): Promise<void>;
 }

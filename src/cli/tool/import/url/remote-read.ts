@@ -5,6 +5,7 @@
  * that is known to exist. Its frame comes last, and proves that the first query was answered in full.
  */
 import snappy from "snappyjs";
+import type { TimeRange } from "../../../../base/time-range.ts";
 import {
   decodeReadFrame,
   encodeReadRequest,
@@ -38,6 +39,8 @@ const HEADERS = {
 };
 
 export class RemoteRead implements Protocol {
+  /** Wide enough for microseconds that were taken for milliseconds. */
+  readonly times: TimeRange = { minTimeMs: -(2 ** 52), maxTimeMs: 2 ** 52 };
   readonly #client: SourceClient;
   #sentinel: ReadQuestion | undefined;
 

@@ -24,10 +24,10 @@ export class SeriesLabels {
     this.#pair = pair;
   }
 
-  /** Returns the labels that it wrote. Throws a Refusal if removing one could mix two replicas. */
-  write(labels: readonly Label[], output: ByteWriter): Label[] {
+  /** Throws a Refusal if removing a label could mix two replicas. */
+  kept(labels: readonly Label[]): Label[] {
     const cluster = this.#pair === undefined ? "" : labelValue(labels, this.#pair.cluster);
-    const kept = labels.filter(({ name, value }) => {
+    return labels.filter(({ name, value }) => {
       if (value === "") return false;
       const isReplica = cluster !== "" && name === this.#pair?.replica;
       if (!isReplica && !this.#options.removedLabels.has(name)) return true;
@@ -42,12 +42,14 @@ export class SeriesLabels {
         ),
       );
     });
-    output.uvarint(kept.length);
-    for (const { name, value } of kept) {
-      writeText(name, output);
-      writeText(value, output);
-    }
-    return kept;
+  }
+}
+
+export function writeLabels(labels: readonly Label[], output: ByteWriter): void {
+  output.uvarint(labels.length);
+  for (const { name, value } of labels) {
+    writeText(name, output);
+    writeText(value, output);
   }
 }
 

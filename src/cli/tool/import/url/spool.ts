@@ -15,7 +15,7 @@ import type { DaySplitter } from "../day-splitter.ts";
 import { type Scratch, Spill } from "../spill.ts";
 import type { ExactValues } from "./exact-values.ts";
 import type { RemoteSeries } from "./protocol.ts";
-import type { SeriesLabels } from "./series-labels.ts";
+import { type SeriesLabels, writeLabels } from "./series-labels.ts";
 import { tooLarge } from "./source-client.ts";
 
 export const SPOOL_BYTES_MAX = 2 ** 31;
@@ -61,16 +61,19 @@ export class Spool {
   /** Keeps only the samples in `range`: servers send whole chunks. */
   async add(all: Iterable<RemoteSeries>, range: TimeRange): Promise<void> {
     const entry = this.#entry;
-    for (const series of all) {
+    const kept = Array.from(all, (one) => ({ ...one, labels: this.#labels.kept(one.labels) }));
+    await this.#exact?.restore(
+      kept.filter((series) => "samples" in series),
+      range,
+    );
+    for (const series of kept) {
+      const { labels } = series;
       entry.length = 0;
-      const labels = this.#labels.write(series.labels, entry);
+      writeLabels(labels, entry);
       entry.insertLength(0);
       const labelsEnd = entry.length;
-      if ("samples" in series) {
-        const samples = this.#distinct(series.samples, range);
-        if (this.#exact) await this.#exact.restore(labels, samples, range);
-        this.#writeSamples(samples);
-      } else for (const chunk of series.chunks) this.#writeWithin(chunk, range, series);
+      if ("samples" in series) this.#writeSamples(this.#distinct(series.samples, range));
+      else for (const chunk of series.chunks) this.#writeWithin(chunk, range, series);
       if (entry.length === labelsEnd) continue;
       entry.insertLength(labelsEnd);
       this.#noteExample(labels, labelsEnd);
@@ -155,7 +158,7 @@ export class Spool {
     const count = chunkSampleCount(set, 0);
     if (count === 0) return;
     const entry = this.#entry;
-    entry.uvarint(minTimeMs);
+    entry.varint(minTimeMs);
     entry.uvarint(maxTimeMs - minTimeMs);
     entry.byte(encoding);
     entry.uvarint(data.length);
@@ -208,7 +211,7 @@ const NO_BYTES = new Uint8Array();
 function readChunks(reader: SectionReader): EncodedChunk[] {
   const chunks: EncodedChunk[] = [];
   for (const end = reader.uvarint() + reader.at; reader.at < end;) {
-    const minTimeMs = reader.uvarint();
+    const minTimeMs = reader.varint();
     const maxTimeMs = minTimeMs + reader.uvarint();
     const encoding = reader.byte();
     const length = reader.uvarint();

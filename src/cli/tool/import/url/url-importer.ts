@@ -1,4 +1,5 @@
 /** Imports from a server, newest day first, so that recent dashboards work early. */
+import { maxOf, minOf } from "../../../../base/arrays.ts";
 import type { TimeRange } from "../../../../base/time-range.ts";
 import { secondText } from "../../../../base/time-text.ts";
 import { CommandError, type CommandMachine, type ExitCode } from "../../../command.ts";
@@ -10,6 +11,7 @@ import { Progress } from "../progress.ts";
 import { refuseStoredReplica, UNCHECKED_REPLICA, withExternal } from "../replica-check.ts";
 import { ResumeFile } from "../resume-file.ts";
 import { Sender } from "../sender.ts";
+import { StoredValues } from "../stored-values.ts";
 import { expiryMs, limitWarnings, pairLabels } from "../tenant-limits.ts";
 import { Refusal } from "../upload-client.ts";
 import { Verdict } from "../verdict.ts";
@@ -23,7 +25,8 @@ import type { UrlSource } from "./url-source.ts";
 const REPEATED = "that the source has twice";
 /** Samples up to this far ahead are those of a source that is still written to, and whose clock may differ. */
 const AHEAD_MS_MAX = 5 * 60_000;
-const FUTURE_MS = 3650 * DAY_MS;
+/** A source that refuses one request for all times outside the import is asked for the nearest, a few days at a time. */
+const NEAREST_MS = 3650 * DAY_MS;
 
 interface UrlJob extends Omit<ImportJob, "sources"> {
   readonly source: UrlSource;
@@ -70,10 +73,12 @@ export class UrlImporter {
       maxTimeMs: Math.min(source.range.maxTimeMs, this.#nowMs - 1),
     };
     this.#labels = new SeriesLabels(job, limits && pairLabels(limits));
-    const exact = source.roundsValues && queries ? new ExactValues(queries, labels) : undefined;
+    const exact =
+      source.roundsValues && queries ? new ExactValues(queries, labels, machine) : undefined;
     this.#spool = new Spool(scratch, this.#labels, exact);
     this.#reader = new DayReader(source, this.#spool, machine);
-    this.#sender = new Sender({ nowMs: this.#nowMs, partBytesMax }, scratch, client);
+    const stored = StoredValues.of({ queries, limits, nowMs: this.#nowMs });
+    this.#sender = new Sender({ nowMs: this.#nowMs, partBytesMax }, scratch, client, stored);
     const identity = [job.identity, client.url, [...labels], [...job.removedLabels]];
     this.#resume = new ResumeFile(machine.fileSystem, job.workDirectory, identity);
   }
@@ -89,7 +94,7 @@ export class UrlImporter {
         `${this.#job.source.client.url} returned no samples up to ${end}; check --source-tenant, --match, --start and --end`,
       );
     }
-    await this.#countFuture();
+    await this.#countMisdated();
     const warnings = limits ? limitWarnings(limits, oldestMs, this.#nowMs) : [];
     for (const warning of warnings) err(`warning: ${warning}`);
     for (const [cluster, replica] of this.#labels.replicas) {
@@ -142,29 +147,43 @@ export class UrlImporter {
     return found;
   }
 
-  /** Muninn stores no samples in the future, but some sources do. */
-  async #countFuture(): Promise<void> {
+  /** Muninn stores no samples in the future or before 1970, but some sources do. */
+  async #countMisdated(): Promise<void> {
     const fromMs = this.#machine.clock.nowMs() + AHEAD_MS_MAX;
-    const { minTimeMs, maxTimeMs } = this.#job.source.range;
-    const range = {
-      minTimeMs: Math.max(minTimeMs, fromMs),
-      maxTimeMs: Math.min(maxTimeMs, fromMs + FUTURE_MS),
+    const future = await this.#count("in the future", fromMs, 1);
+    if (future > 0) {
+      this.#verdict.lose(
+        `Left out ${future} samples that are after ${secondText(fromMs)}. Import again when their time has come.`,
+      );
+    }
+    const past = await this.#count("before 1970", -1, -1);
+    if (past > 0) this.#verdict.lose(`Left out ${past} samples that are before 1970.`);
+  }
+
+  /** The selected samples from `edgeMs` on in one direction. */
+  async #count(when: string, edgeMs: number, direction: 1 | -1): Promise<number> {
+    const { range, protocol } = this.#job.source;
+    const within = (lengthMs: number): TimeRange => {
+      const ends = [edgeMs, edgeMs + direction * lengthMs];
+      return {
+        minTimeMs: Math.max(range.minTimeMs, protocol.times.minTimeMs, minOf(ends)),
+        maxTimeMs: Math.min(range.maxTimeMs, protocol.times.maxTimeMs, maxOf(ends)),
+      };
     };
+    const all = await this.#reader.count(within(Infinity));
+    if (all !== undefined) return all;
     let [sum, last] = [0, 0];
     try {
-      for await (const day of this.#reader.days(range, () => last === 0)) {
+      for await (const day of this.#reader.days(within(NEAREST_MS), () => last === 0)) {
         last = (await this.#reader.read(day, undefined, () => undefined)).samples;
         sum += last;
       }
     } catch (error) {
       // A source may refuse such times.
       if (!(error instanceof CommandError)) throw error;
-      this.#machine.err(`warning: samples in the future were not counted: ${error.message}`);
+      this.#machine.err(`warning: samples ${when} were not counted: ${error.message}`);
     }
-    if (sum === 0) return;
-    this.#verdict.lose(
-      `Left out ${sum} samples that are after ${secondText(fromMs)}. Import again when their time has come.`,
-    );
+    return sum;
   }
 
   /** The day's samples, if an interrupted import has finished it. */
@@ -196,14 +215,19 @@ export class UrlImporter {
       return source;
     }
     let counts: SourceCounts = { samples: 0, repeated: 0, conflicting: 0 };
-    const { lastUlid, probes, ...sent } = await this.#sender.send(labels, async (splitter) => {
-      counts = await this.#reader.read(day, splitter, onProgress, check);
-    });
+    const { lastUlid, probes, losses, ...sent } = await this.#sender.send(
+      labels,
+      async (splitter) => {
+        counts = await this.#reader.read(day, splitter, onProgress, check);
+      },
+    );
     const tally = { ...sent.tally, source: this.#distinct(counts) };
     this.#verdict.add(tally, probes);
+    for (const loss of losses) this.#verdict.lose(loss);
     // A recent day may still get late samples, and a loss must be reported again.
     const isFinal =
-      day.maxTimeMs < this.#nowMs - DAY_MS && tally.expired + counts.conflicting === 0;
+      day.maxTimeMs < this.#nowMs - DAY_MS &&
+      tally.expired + counts.conflicting + losses.length === 0;
     if (lastUlid !== undefined && isFinal) {
       const { repeated } = counts;
       await this.#resume.add(keyOf(day), { lastUlid, tally, probes: probes.slice(-1), repeated });

@@ -5,6 +5,7 @@
  */
 import * as z from "zod";
 import { tryParseJson } from "../../../../base/parse-json.ts";
+import type { TimeRange } from "../../../../base/time-range.ts";
 import { exactSelectorOf } from "../../../../sidecar/selectors.ts";
 import { STALE_BITS } from "../../../../wire/histogram.ts";
 import type { ReadQuestion } from "../../../../wire/remote-read.ts";
@@ -12,6 +13,8 @@ import { type OnSeries, type Protocol, type RemoteSeries, Unfinished } from "./p
 import { incomplete, type SourceClient, tooLarge } from "./source-client.ts";
 
 export const LINE_BYTES_MAX = 32 << 20;
+/** Neighbours are mostly of one metric, so one query finds the exact values of many. */
+const BATCH_BYTES = 2 << 20;
 const NEWLINE = 10;
 
 const COUNT = z.object({
@@ -23,6 +26,8 @@ const list = z.custom<readonly unknown[]>(Array.isArray);
 const LINE = z.object({ metric: z.looseObject({}), values: list, timestamps: list });
 
 export class VictoriaExport implements Protocol {
+  /** It takes no time before 1970, and none that overflows 64 bits of nanoseconds. */
+  readonly times: TimeRange = { minTimeMs: 0, maxTimeMs: Date.UTC(2262, 0) };
   readonly #client: SourceClient;
 
   constructor(client: SourceClient) {
@@ -40,15 +45,21 @@ export class VictoriaExport implements Protocol {
     await this.#client.stream({ method: "POST", form }, async (body) => {
       const counts = { samples: 0 };
       const rest = new Unfinished();
+      let batch: RemoteSeries[] = [];
+      let batchBytes = 0;
       for await (const part of body) {
         const end = part.lastIndexOf(NEWLINE);
         rest.add(end < 0 ? part : part.subarray(0, end));
         if (rest.length > LINE_BYTES_MAX) throw tooLarge("a line", LINE_BYTES_MAX);
         if (end < 0) continue;
-        const lines = rest.take().toString().split("\n");
+        batchBytes += rest.length;
+        for (const line of rest.take().toString().split("\n")) batch.push(seriesOf(line, counts));
         rest.add(part.subarray(end + 1));
-        if (!(await onSeries(lines.map((line) => seriesOf(line, counts))))) return;
+        if (batchBytes < BATCH_BYTES) continue;
+        if (!(await onSeries(batch))) return;
+        [batch, batchBytes] = [[], 0];
       }
+      if (!(await onSeries(batch))) return;
       if (rest.length > 0) throw incomplete("a line ends early");
       // More may have been written since.
       if (counts.samples >= expected) return;
