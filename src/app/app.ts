@@ -152,12 +152,11 @@ export class App implements Overview {
   };
 
   readonly tenants = async (): Promise<readonly TenantView[]> => {
-    const { ingester, distributor } = this.parts;
-    const sending = distributor?.status().tenants;
+    const { ingester } = this.parts;
     return ((await ingester?.ingester.status.tenantsInSlices()) ?? []).map((status) => ({
       tenant: status.tenant,
       seriesCount: status.seriesCount,
-      samplesCount: sending?.get(status.tenant)?.counts.samplesReceived ?? 0,
+      samplesCount: status.storedSamples,
       minTimeMs: status.minTimeMs,
       maxTimeMs: status.maxTimeMs,
       memoryBytes: status.memoryBytes,

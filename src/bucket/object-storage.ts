@@ -21,12 +21,15 @@ import { type OpenBucket, openBlocksBucket } from "./open-bucket.ts";
 const CHECK_PERIOD_MS = 5 * 60_000;
 /** How long a start waits for the first answer. */
 const START_WAIT_MS = 5_000;
+/** Requests are billed, so an open status page causes no more than one check in this time. */
+const FRESH_MS = 10_000;
+const PAGE_WAIT_MS = 2_000;
 
 type Storage = Config["storage"];
 
 export class ObjectStorage {
   /** Set before the start. It takes over the periodic check. */
-  gate: BucketGuard | undefined;
+  gate: (BucketGuard & { recheck(): Promise<void> }) | undefined;
   readonly #storage: Storage;
   readonly #clock: Clock;
   readonly #logger: Logger;
@@ -36,6 +39,9 @@ export class ObjectStorage {
   readonly #ended = new AbortController();
   #timer: Timer | undefined;
   #notice: string | undefined;
+  /** On the monotonic clock. */
+  #checkedAtMs = Number.NEGATIVE_INFINITY;
+  #askedAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(
     config: Pick<Config, "storage" | "rulerStorage" | "dataDir">,
@@ -79,6 +85,16 @@ export class ObjectStorage {
   /** What an operator should know, if anything. */
   get notice(): string | undefined {
     return this.#notice;
+  }
+
+  /** Brings `notice` up to date, because an idle process checks only every few minutes. Returns the age of the last check. */
+  async refresh(): Promise<number> {
+    const nowMs = this.#clock.monotonicMs();
+    if (nowMs - Math.max(this.#checkedAtMs, this.#askedAtMs) >= FRESH_MS) {
+      this.#askedAtMs = nowMs;
+      await within(this.#clock, PAGE_WAIT_MS, this.gate?.recheck() ?? this.#check());
+    }
+    return this.#clock.monotonicMs() - this.#checkedAtMs;
   }
 
   /** By how much the clock of S3 is ahead of ours; the periodic check keeps it current. */
@@ -139,6 +155,7 @@ export class ObjectStorage {
 
   /** A change is logged once. */
   noteHealth(problem: string | undefined): void {
+    this.#checkedAtMs = this.#clock.monotonicMs();
     const cause = problem?.replace(`${this.#bucket.name} is unavailable: `, "");
     const notice =
       problem === undefined

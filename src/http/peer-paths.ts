@@ -1,4 +1,4 @@
-/** What to tell a client that asks for a path of Prometheus, Cortex, Mimir, Thanos, VictoriaMetrics or an OpenTelemetry Collector. */
+/** What to tell a client that asks for a path of Prometheus, Cortex, Mimir, Thanos, VictoriaMetrics or an OpenTelemetry Collector, or of another role. */
 
 const REMOTE_WRITE = "/api/v1/push";
 const OTLP = "/otlp/v1/metrics";
@@ -10,6 +10,8 @@ const OTHER_SIGNAL = /\/v1\/(?:traces|logs)$/;
 const WRITE_PATH = /\/(?:write|push|receive)$|^\/insert\/[^/]+\/prometheus$/;
 /** VictoriaMetrics' cluster names the tenant in the path. */
 const TENANT_IN_PATH = /^\/insert\/[^/]+\//;
+/** Only a process of that role has these. */
+const ROLE_PATH = /^\/(compactor|store-gateway)\/(?:tenant|delete_tenant)/;
 
 export interface OwnPaths {
   readonly pathPrefix: string;
@@ -35,6 +37,10 @@ export function peerAdvice(asked: string, { pathPrefix, isServed }: OwnPaths): s
   if (WRITE_PATH.test(path)) return `send remote write to ${at(REMOTE_WRITE)}${tenant}`;
   if (path.endsWith("/-/reload")) {
     return "the runtime configuration, credentials and certificates are reloaded when their files change, or at once on SIGHUP";
+  }
+  const role = ROLE_PATH.exec(path)?.[1];
+  if (role !== undefined && !isServed(`${pathPrefix}/${role}/tenants`)) {
+    return `this process is no ${role}: ask the HTTP port of one, which ${pathPrefix}/${role}/ring lists`;
   }
   if (path.endsWith("/-/quit")) return "stop the process with SIGTERM";
   return undefined;

@@ -44,7 +44,7 @@ import { recoverTenants } from "./recover.ts";
 import { SeriesLimit, type SeriesLimitDependencies } from "./series-limit.ts";
 import { Shipping, type Storage } from "./shipping.ts";
 import { StartCheck } from "./start-check.ts";
-import type { IngesterState, IngesterStatus, TenantStatus } from "./status.ts";
+import { type IngesterState, type IngesterStatus, statusOf } from "./status.ts";
 import { expireMarked, mustNotBeDeleting } from "./tenant-deletion.ts";
 import { labelNamesFrom, labelValuesFrom, selectFrom, seriesFrom } from "./tenant-reads.ts";
 import { type Tenant, Tenants, type TenantsDependencies } from "./tenants.ts";
@@ -240,7 +240,6 @@ export class Ingester implements LocalIngester {
 
   get status(): IngesterStatus {
     const all = this.#tenants;
-    const statusOf = ({ name, head }: Tenant): TenantStatus => ({ tenant: name, ...head.stats });
     return {
       state: this.#state,
       replay: this.#replay,

@@ -39,11 +39,13 @@ export function countAppend(
 /** Returns `samples`. */
 export function countSamples(
   metrics: IngesterMetrics,
-  { name: user, rate }: Tenant,
+  tenant: Tenant,
   samples: number,
   refused: readonly Refusal[],
 ): number {
-  rate.add(samples);
+  const user = tenant.name;
+  tenant.rate.add(samples);
+  tenant.storedSamples += samples;
   metrics.ingestedSamples.inc({ user }, samples);
   for (const { count } of refused) metrics.ingestedSamplesFailures.inc({ user }, count);
   return samples;

@@ -1,4 +1,5 @@
 import type { ReplayProgress } from "../tsdb/wal/wal.ts";
+import type { Tenant } from "./tenants.ts";
 
 export type IngesterState = "new" | "replaying" | "running" | "stopping" | "stopped" | "failed";
 
@@ -17,8 +18,14 @@ export interface IngesterStatus {
 export interface TenantStatus {
   readonly tenant: string;
   readonly seriesCount: number;
+  /** Since it was opened. */
+  readonly storedSamples: number;
   readonly labelPairCount: number;
   readonly memoryBytes: number;
   readonly minTimeMs: number | undefined;
   readonly maxTimeMs: number | undefined;
+}
+
+export function statusOf({ name, head, storedSamples }: Tenant): TenantStatus {
+  return { tenant: name, storedSamples, ...head.stats };
 }

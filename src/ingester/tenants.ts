@@ -80,6 +80,8 @@ export interface Tenant {
   readonly openSinceMs: number;
   /** Samples stored, a second. */
   readonly rate: SmoothRate;
+  /** Since it was opened. */
+  storedSamples: number;
   readonly senders: SenderPace;
 }
 
@@ -347,6 +349,7 @@ export class Tenants {
       lastPushMs: openSinceMs,
       openSinceMs,
       rate: new SmoothRate(),
+      storedSamples: 0,
       senders: new SenderPace(clock, (ids) => head.scan.reader.lastTimes(ids)),
     };
     this.#open.set(name, tenant);

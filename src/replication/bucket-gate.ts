@@ -144,6 +144,11 @@ export class BucketGate implements BucketGuard, BucketTrust {
     this.#listeners.push(listener);
   }
 
+  /** Checks the bucket now. Never rejects. */
+  recheck(): Promise<void> {
+    return this.#task.run(WAIT_MS);
+  }
+
   admit(isWrite: boolean): Promise<void> | undefined {
     const ageMs = this.#deps.clock.monotonicMs() - this.#checkedAtMs;
     if (isWrite && this.#isIsolated) return Promise.reject(this.#unavailable(ISOLATED));

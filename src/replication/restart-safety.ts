@@ -5,6 +5,7 @@ import { incompleteness, planReads, uncheckedIds } from "./completeness.ts";
 import { lossMark } from "./losses.ts";
 import { hasCopied, openLosses } from "./repair/marks.ts";
 import { stateOf } from "./state.ts";
+import { isStopped } from "./succession.ts";
 
 export interface RestartSafety {
   /** "unknown": all are ACTIVE, but some do not repair. "never": the ring is too small to do without one. */
@@ -23,7 +24,12 @@ export function restartSafety(ring: SafetyRing, unreachable: ReadonlySet<string>
   const { members } = view;
   const busy = [
     ...members.flatMap((member) => whyAway(member, unreachable)),
-    ...members.flatMap((member) => whyBehind("running", member)),
+    // One that is down is not catching up, whatever it said last.
+    ...members
+      .filter(
+        ({ isAlive, instance }) => isAlive && instance.serving && !unreachable.has(instance.id),
+      )
+      .flatMap((member) => whyBehind("running", member)),
   ];
   if (busy.length > 0) return { verdict: "wait", reasons: busy };
   const writers = members.filter(takesWrites);
@@ -67,6 +73,7 @@ function whyNeeded(view: RingView, sinceMs: number | undefined): string[] {
 
 function whyAway(member: Member, unreachable: ReadonlySet<string>): string[] {
   const { id, state } = member.instance;
+  if (isStopped(member.instance)) return [`${id} is down, and must be started`];
   if (!member.isAlive || state !== "ACTIVE") return [`${id} is ${shownState(member)}`];
   return unreachable.has(id) ? [`${id} does not respond`] : [];
 }

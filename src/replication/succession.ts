@@ -34,7 +34,13 @@ export function hasEnded(predecessor: Instance, ownAddress: string): boolean {
 }
 
 /** Its final heartbeat says that it stopped cleanly and will be back. */
-export function isStopped({ state, serving }: Instance): boolean {
+export function isStopped({
+  state,
+  serving,
+}: {
+  readonly state: string;
+  readonly serving: boolean;
+}): boolean {
   return state === "LEAVING" && !serving;
 }
 

@@ -23,6 +23,8 @@ export interface InstanceStatus {
   readonly isAlive: boolean;
   /** Set by pages, where gossip has lost touch with the process. */
   readonly gossip?: "suspect" | "dead";
+  /** Set by pages, from when it has shut down until its heartbeat times out. */
+  readonly hasStopped?: true;
   readonly serving: boolean;
   readonly heartbeatMs: number;
   /** By our clock. */

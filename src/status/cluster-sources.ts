@@ -140,9 +140,9 @@ function userStatsSource({ rings, rpc, limits }: ClusterParts, clock: Clock): Us
   return {
     nowMs: () => clock.nowMs(),
     stats: async () => {
-      const { stats, copies, warnings } = await allUserStats(ring, rpc.ingesterFor);
+      const { stats, warnings } = await allUserStats(ring, rpc.ingesterFor);
       return {
-        replicationFactor: copies,
+        replicationFactor: rings.ingester.view.options.replicationFactor,
         warnings,
         tenants: stats.map(({ tenant, seriesCount, samplesPerSecond }) => ({
           tenant,

@@ -111,9 +111,11 @@ export class NodeHealth implements HealthSource {
     const { config, machine } = this.#context;
     const { http, limits, bucket } = this.#parts;
     const ingester = this.#parts.ingester?.ingester;
-    const [disk, members] = await Promise.all([
+    const [disk, members, checkedAgoMs] = await Promise.all([
       this.#disksInTime(),
       this.#parts.rpc.address === undefined ? [] : this.#memberClocks(""),
+      // A check must not interfere with the start, nor outlast the stop.
+      this.#context.overview.readiness().isReady ? bucket?.refresh() : undefined,
     ]);
     return {
       node: this.node,
@@ -130,6 +132,7 @@ export class NodeHealth implements HealthSource {
       bucket: bucket && {
         backend: config.storage.backend,
         problem: bucket.notice,
+        checkedAgoMs,
         mayBeWrong: this.#parts.bucketGate?.problem !== undefined,
         oldestUnshippedMs: ingester?.oldestUnshippedMs,
       },

@@ -1,5 +1,6 @@
 /** Judges the parts of a process: one check for each tile of the status page. */
 import {
+  formatAgo,
   formatBytes,
   formatCount,
   formatDuration,
@@ -27,6 +28,8 @@ export interface Roles {
 const GIBIBYTE = 2 ** 30;
 /** Blocks are shipped every minute, so one that is this old has failed many times. */
 const UNSHIPPED_MAX_MS = 15 * 60_000;
+/** Showing the page starts a check, so an older one means that the bucket is slow to respond to that. */
+const CHECK_AGE_MAX_MS = 15_000;
 
 export function healthChecks(view: HealthView, roles: Roles): HealthCheck[] {
   return [
@@ -201,12 +204,17 @@ function bucket(view: HealthView): HealthCheck | undefined {
     judgement = { tone: "warn", problem: waiting };
   }
   const { bucketOperations, bucketFailures } = view.lastFiveMinutes;
+  const { checkedAgoMs = Infinity } = view.bucket;
+  const checked = checkedAgoMs === Infinity ? "" : `; checked ${formatAgo(checkedAgoMs)}`;
+  const isAwaited = checked !== "" && checkedAgoMs > CHECK_AGE_MAX_MS;
   return {
     title: `Bucket (${backend})`,
-    figure: { good: "working", warn: "unreliable", bad: isWrong ? "mismatch" : "failing" }[
-      judgement.tone
-    ],
-    note: `${formatCount(bucketFailures)} of ${formatCount(bucketOperations)} operations failed in 5 minutes`,
+    figure: {
+      good: isAwaited ? "no response yet" : "working",
+      warn: "unreliable",
+      bad: isWrong ? "mismatch" : "failing",
+    }[judgement.tone],
+    note: `${formatCount(bucketFailures)} of ${formatCount(bucketOperations)} operations failed in 5 minutes${checked}`,
     ...judgement,
   };
 }

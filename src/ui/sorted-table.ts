@@ -43,7 +43,7 @@ export function sortedTable<Row>(rows: readonly Row[], options: TableOptions<Row
     const { rowAttribute } = options;
     const linked =
       rowAttribute === undefined ? undefined : html` ${new Html(rowAttribute)}="${key}"`;
-    return html`<tr data-key="${key}"${linked}>${columns.map((column) => html`<td${classOf(column)}>${column.cell(row)}</td>`)}</tr>
+    return html`<tr data-key="${key}"${linked}>${columns.map((column) => html`<td${classOf(column, column.sortBy?.(row))}>${column.cell(row)}</td>`)}</tr>
 `;
   })}</tbody>
 </table></div>`;
@@ -69,12 +69,12 @@ function orderOf<Row>(
 
 function comparison<Row>({ sortBy, isDescending }: Order<Row>): (left: Row, right: Row) => number {
   const sign = isDescending ? -1 : 1;
-  return (left, right) => sign * compare(sortBy(left), sortBy(right));
+  return (left, right) => sign * compareCells(sortBy(left), sortBy(right));
 }
 
 const collator = new Intl.Collator("en", { numeric: true });
 
-function compare(left: string | number, right: string | number): number {
+export function compareCells(left: string | number, right: string | number): number {
   if (typeof left === "string" || typeof right === "string") {
     return collator.compare(String(left), String(right));
   }
@@ -97,9 +97,22 @@ function heading<Row>(
   return html`<th${classOf(column)} aria-sort="${direction}"><a href="?${query.toString()}" data-stay>${column.title}</a></th>`;
 }
 
-function classOf({ isNumber, isDetail }: Pick<Column<never>, "isNumber" | "isDetail">): Html {
-  const names = [isNumber === true ? "number" : "", isDetail === true ? "detail" : ""].filter(
-    (name) => name !== "",
-  );
+/** A longer name wraps, or it would push other columns out of sight. A ULID still fits. */
+const NAME_LENGTH_MAX = 26;
+
+/** The class of a cell that shows this text. */
+export function nameClass(text: unknown): string {
+  return typeof text === "string" && text.length > NAME_LENGTH_MAX ? "name" : "";
+}
+
+function classOf(
+  { isNumber, isDetail }: Pick<Column<never>, "isNumber" | "isDetail">,
+  value?: string | number,
+): Html {
+  const names = [
+    isNumber === true ? "number" : "",
+    isDetail === true ? "detail" : "",
+    nameClass(value),
+  ].filter((name) => name !== "");
   return names.length === 0 ? html`` : html` class="${names.join(" ")}"`;
 }

@@ -20,7 +20,7 @@ import { type RetentionView, retentionJson, retentionSection } from "./retention
 import { ringKind } from "./ring/ring-kind.ts";
 import { ringPaths } from "./ring/ring-source.ts";
 import { ringVerdict } from "./ring/ring-verdict.ts";
-import { TONE_MARK, type Tone } from "./verdict.ts";
+import { TONE_MARK, type Tone, type Verdict } from "./verdict.ts";
 import type { HealthView, Readiness, RejectionView, TenantView } from "./views.ts";
 
 export interface StatusPageData extends ConnectHelpData {
@@ -118,7 +118,7 @@ const READY_TEXTS: Readonly<Record<Tone, string>> = {
 
 /** The process is as well as the worst of its checks and rings. */
 function judge(data: StatusPageData): { tone: Tone; checks: HealthCheck[]; problems: string[] } {
-  const { health, readiness, cluster } = data;
+  const { health, readiness } = data;
   const checks =
     health === undefined
       ? []
@@ -130,14 +130,10 @@ function judge(data: StatusPageData): { tone: Tone; checks: HealthCheck[]; probl
   const findings: Pick<HealthCheck, "tone" | "problem">[] = [
     { tone: readiness.isReady ? "good" : "bad" },
     ...checks,
-    ...(cluster?.rings ?? []).flatMap((ring) => {
-      const status = ring.status();
-      // A sidecar or a compactor may run where no other component does.
-      const isNeeded = ring.name === "ingester" && data.takesPushes;
-      if (status.instances.length === 0 && !isNeeded) return [];
-      const { tone, title } = ringVerdict(ring.name, status);
-      return [{ tone, problem: `${ringKind(ring.name).title}: ${title}` }];
-    }),
+    ...ringVerdicts(data).map(({ name, tone, title }) => ({
+      tone,
+      problem: `${ringKind(name).title}: ${title}`,
+    })),
     ...(health?.reloadFailures ?? []).map((problem) => ({ tone: "warn" as const, problem })),
   ];
   return {
@@ -145,6 +141,19 @@ function judge(data: StatusPageData): { tone: Tone; checks: HealthCheck[]; probl
     checks,
     problems: findings.flatMap(({ tone, problem }) => (tone === "good" ? [] : (problem ?? []))),
   };
+}
+
+/** A sidecar or a compactor may run where no other component does, so an empty ring is a fault only if something needs it. */
+function ringVerdicts({ cluster, takesPushes }: StatusPageData): (Verdict & { name: string })[] {
+  const rings = (cluster?.rings ?? []).map((ring) => ({ name: ring.name, status: ring.status() }));
+  const present = new Set(
+    rings.filter(({ status }) => status.instances.length > 0).map(({ name }) => name),
+  );
+  return rings.map(({ name, status }) => {
+    const isNeededHere = name === "ingester" && takesPushes;
+    const isNeeded = isNeededHere || ringKind(name).neededBy.some((other) => present.has(other));
+    return { name, ...ringVerdict(name, status, isNeeded) };
+  });
 }
 
 function problemsCard(tone: Tone, problems: readonly string[], data: StatusPageData): Html {
@@ -182,13 +191,12 @@ ${figure("Head memory", formatBytes(sum(({ memoryBytes }) => memoryBytes)))}
 }
 
 /** One line for each ring: is it well? */
-function ringLines({ cluster, pathPrefix }: StatusPageData): Html | undefined {
-  if (cluster === undefined || cluster.rings.length === 0) return undefined;
-  return html`<section data-key="rings"><h2>Rings</h2><ul class="rings">${cluster.rings.map(
-    (ring) => {
-      const { tone, title } = ringVerdict(ring.name, ring.status());
-      return html`<li><span class="dot ${tone}">${TONE_MARK[tone]}</span><a href="${pathPrefix}${ringPaths(ring.name)[0]}">${ringKind(ring.name).title}</a> <span class="soft">${title}</span></li>`;
-    },
+function ringLines(data: StatusPageData): Html | undefined {
+  const verdicts = ringVerdicts(data);
+  if (verdicts.length === 0) return undefined;
+  return html`<section data-key="rings"><h2>Rings</h2><ul class="rings">${verdicts.map(
+    ({ name, tone, title }) =>
+      html`<li><span class="dot ${tone}">${TONE_MARK[tone]}</span><a href="${data.pathPrefix}${ringPaths(name)[0]}">${ringKind(name).title}</a> <span class="soft">${title}</span></li>`,
   )}</ul></section>`;
 }
 

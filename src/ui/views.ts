@@ -105,6 +105,8 @@ export interface HealthView {
     | {
         readonly backend: string;
         readonly problem: string | undefined;
+        /** Undefined: not known. */
+        readonly checkedAgoMs?: number | undefined;
         /** It works, but is not the one that other members have, or that was used before. */
         readonly mayBeWrong?: boolean;
         readonly oldestUnshippedMs: number | undefined;

@@ -41,7 +41,6 @@ test("sums over all ingesters, each series and sample once", async () => {
   assert.deepEqual(await statsOf(ring), {
     // i-3 alone has 11 series of "b".
     stats: [stats("a", 1, 2 / 3), stats("b", 11, 5)],
-    copies: 3,
     warnings: [],
   });
 });
@@ -51,7 +50,6 @@ test("fewer ingesters than replicas hold fewer copies", async () => {
   for (const id of ["i-0", "i-1"]) ring.ingester(id).userStats = [stats("a", 7, 1)];
   assert.deepEqual(await statsOf(ring), {
     stats: [stats("a", 7, 1)],
-    copies: 2,
     warnings: [],
   });
 });

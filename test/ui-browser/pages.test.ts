@@ -1,7 +1,7 @@
 /** The pages in a real browser: what the scripts do, and that everything works without them. */
 import assert from "node:assert/strict";
 import { after, afterEach, before, describe, test } from "node:test";
-import type { Browser, Page } from "playwright-core";
+import type { Browser, Page, Route } from "playwright-core";
 import {
   accessibilityFaults,
   keepScreenshot,
@@ -11,7 +11,7 @@ import {
   type WatchedPage,
 } from "../../e2e/harness/browser.ts";
 import { ulidOf } from "../ui/blocks-fixture.ts";
-import { fakeMemberlist, member } from "../ui/cluster-fixture.ts";
+import { ELECTED, fakeMemberlist, member } from "../ui/cluster-fixture.ts";
 import { type FakeRing, fakeIngesters } from "../ui/fake-ring.ts";
 import { type Site, serveHtml, servePages } from "./site.ts";
 
@@ -159,6 +159,34 @@ describe("pages in Chromium", { skip: unlessBrowser }, () => {
     await site.stop();
     await page.clock.runFor(REFRESH_MS);
     await page.getByText(/No response, as of/).waitFor();
+  });
+
+  test("the page of a frozen process says that it is stale, and gives no verdict", () =>
+    withRing(fakeIngesters(3), async (page) => {
+      const held: Route[] = [];
+      await page.route("**/ring", (route) => void held.push(route));
+      await page.clock.runFor(4 * REFRESH_MS);
+      await page.getByText(/This page is stale/).waitFor();
+      assert.equal(await page.locator(".verdict:visible").count(), 0);
+      await keepScreenshot(page, "ring-stale");
+      // A response counts although later requests were sent.
+      await held.at(-2)?.continue();
+      await page.locator(".verdict").first().waitFor();
+      assert.equal(await page.getByText(/This page is stale/).count(), 0);
+    }));
+
+  test("a long tenant name hides no column", async () => {
+    const rows = () => [{ ...ELECTED, tenant: "t".repeat(150) }];
+    const site = await servePages({
+      haTracker: { isEnabled: true, nowMs: () => ELECTED.seenAtMs, rows },
+    });
+    open.push({ close: () => site.stop() });
+    const { page } = await newPage({ viewport: { width: 1024, height: 768 } });
+    await page.goto(`${site.url}/distributor/ha_tracker`);
+    const hiddenPx = await page
+      .locator(".scroll")
+      .evaluate((one) => one.scrollWidth - one.clientWidth);
+    assert.equal(hiddenPx, 0);
   });
 
   test("an instance opens in place with what would happen without it, and closes", () =>

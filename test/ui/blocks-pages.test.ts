@@ -193,7 +193,7 @@ test("compactor: pending deletions, why deletion is paused, and what is not ours
   assert.match(text, /Not recognised, and left alone: team-b\/&lt;x&gt;/);
   assert.match(
     await page(JOBS_URL),
-    new RegExp(`Pending deletions .* ${ulidOf(5)} retention it ends at noon 1.00 KiB in 11h`),
+    new RegExp(`Pending deletions .* ${ulidOf(5)} retention it ends at noon 391 KiB in 11h`),
   );
 });
 

@@ -82,6 +82,7 @@ export const ELECTED: ElectedReplica = {
   cluster: "eu",
   replica: "prom-0",
   receivedAtMs: NOW_MS - 4000,
+  seenAtMs: NOW_MS - 4000,
   electedAtMs: NOW_MS - 7_200_000,
   electedChanges: 2,
   updateTimeoutMs: 15_000,

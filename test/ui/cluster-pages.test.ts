@@ -167,7 +167,7 @@ test("memberlist: the history is cleared by our form and by curl, not by other s
 });
 
 test("HA tracker: who is elected, and when another may take over", async () => {
-  const silent = { ...ELECTED, cluster: "us", receivedAtMs: NOW_MS - 31_000 };
+  const silent = { ...ELECTED, cluster: "us", seenAtMs: NOW_MS - 31_000 };
   const haTracker = { isEnabled: true, nowMs: () => NOW_MS, rows: () => [silent, ELECTED] };
   const fixture = clusterPages({ haTracker });
   const { body } = await get(fixture, "/distributor/ha_tracker");

@@ -1,6 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { shownState } from "../../src/ui/ring/ring-state.ts";
+import { ringVerdict } from "../../src/ui/ring/ring-verdict.ts";
 import { watchedRing } from "../../src/ui/ring/watched-ring.ts";
+import { during } from "../app/app-fixture.ts";
 import { exchange, RingNode } from "../ring/member-fixture.ts";
 import { TestClock } from "../testkit/test-clock.ts";
 
@@ -44,4 +47,38 @@ test("a single process has the restart verdict never", async () => {
     verdict: "never",
     reasons: ["this is a single process, so a restart interrupts writes; senders retry them"],
   });
+});
+
+test("an ingester that has stopped is down at once, and one that has left degrades the ring", async () => {
+  const clock = new TestClock();
+  const [a, b, c] = ["a", "b", "c"].map((id) => new RingNode(id, { clock })) as [
+    RingNode,
+    RingNode,
+    RingNode,
+  ];
+  exchange(clock, [a, b, c]);
+  for (const [i, node] of [a, b, c].entries()) await node.join(`10.0.0.${i + 1}:9095`);
+  await clock.advance(6_000);
+  const page = watchedRing(a.watch, { failing: () => new Map(), events: () => [] });
+  await c.member.publishState({ repair: { phase: "running", percent: 0, detail: "" } });
+  await during(clock, c.member.leave({ unregister: false }));
+  await clock.advance(2_000);
+  assert.deepEqual(page.restart?.(), {
+    verdict: "wait",
+    reasons: ["c is down, and must be started"],
+  });
+  const status = page.status();
+  assert.deepEqual(
+    status.instances.map((one) => shownState(one).name),
+    ["ACTIVE", "ACTIVE", "DOWN"],
+  );
+  const down = ringVerdict("ingester", status);
+  assert.match([...down.facts, ...down.advice].join(" "), /c \(stopped \ds ago\)\. Start c soon/);
+  page.forget("c");
+  await clock.advance(2_000);
+  const { tone, facts } = ringVerdict("ingester", page.status());
+  assert.deepEqual(
+    [tone, facts],
+    ["warn", ["The ring has only 2 instances for a replication factor of 3."]],
+  );
 });

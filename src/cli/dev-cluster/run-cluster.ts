@@ -111,6 +111,10 @@ function summaryLines(nodes: readonly NodeProcess[]): string[] {
       .map((target) => nodes.find(({ plan }) => plan.target === target))
       .concat(nodes)
       .find((node) => node !== undefined)?.url ?? "";
+  const ifThere = (target: string, title: string, path: string): string[] =>
+    nodes.some(({ plan }) => plan.target === target || plan.target === "all")
+      ? [`${title} ${urlOf(target)}${path}`]
+      : [];
   const table = tableLines(
     COLUMNS,
     nodes.map(({ plan, url, pid }) => [
@@ -127,9 +131,9 @@ function summaryLines(nodes: readonly NodeProcess[]): string[] {
     "",
     `push      ${urlOf("distributor")}/api/v1/push   (header X-Scope-OrgID: demo)`,
     `query     ${urlOf("query-frontend", "querier")}/prometheus   (the same header; for Grafana, too)`,
-    ...(nodes.some(({ plan }) => plan.target === "ruler" || plan.target === "all")
-      ? [`rules     ${urlOf("ruler")}/prometheus/config/v1/rules   (the same header)`]
-      : []),
+    ...ifThere("ruler", "rules    ", "/prometheus/config/v1/rules   (the same header)"),
+    ...ifThere("store-gateway", "blocks   ", "/store-gateway/tenants"),
+    ...ifThere("compactor", "compactor", "/compactor/tenants"),
     `ring      ${urlOf("distributor")}/ingester/ring`,
     `members   ${urlOf("distributor")}/memberlist`,
     `tools     muninn tool ring status --url=${urlOf("distributor")}`,

@@ -30,6 +30,7 @@ export class Cluster {
   /** When the elected replica was last written down, by whomever. */
   #writtenMs: number;
   #aliveMs: number;
+  #seenHereMs = Number.NEGATIVE_INFINITY;
   /** When each of the others last sent here; the one that was noted last is last. */
   readonly #others = new Map<string, number>();
   #changes = 1;
@@ -93,6 +94,11 @@ export class Cluster {
     return this.#aliveMs;
   }
 
+  /** When an elected replica last sent to this distributor. */
+  get seenHereMs(): number {
+    return this.#seenHereMs;
+  }
+
   get others(): ReadonlyMap<string, number> {
     return this.#others;
   }
@@ -123,6 +129,7 @@ export class Cluster {
   judge(replica: string, timeouts: HaTimeouts, nowMs: number): Judgement {
     if (replica === this.#elected.replica) {
       this.#aliveMs = nowMs;
+      this.#seenHereMs = nowMs;
       return nowMs - this.#writtenMs >= timeouts.updateTimeoutMs ? "refresh" : "accept";
     }
     this.#note(replica, nowMs);

@@ -49,6 +49,8 @@ export interface HaClusterStatus {
   readonly replica: string;
   /** When its samples came last, as all distributors know. */
   readonly receivedAtMs: number;
+  /** The same, or later if they have come to this distributor since. */
+  readonly seenAtMs: number;
   readonly electedAtMs: number;
   readonly electedChanges: number;
   readonly updateTimeoutMs: number;
@@ -197,6 +199,7 @@ export class HaTracker {
         cluster,
         replica,
         receivedAtMs,
+        seenAtMs: Math.max(receivedAtMs, Math.round(behindMs + known.cluster.seenHereMs)),
         electedAtMs,
         electedChanges,
         ...this.#timeouts(this.#limits.forTenant(tenant)),

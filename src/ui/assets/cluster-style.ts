@@ -17,6 +17,8 @@ export const CLUSTER_STYLE = `
 .live::before { content: ""; flex: none; width: .55rem; height: .55rem; border-radius: 50%; background: var(--good); }
 .live[data-live-bar="paused"]::before { background: none; border: 2px solid var(--soft); }
 .live[data-live-bar="failed"]::before { background: var(--bad); border-radius: 0; }
+main[data-stale] .verdict { display: none; }
+main[data-stale] > :not(.stale) { filter: grayscale(1); }
 button, .button { font: inherit; font-size: .87rem; line-height: 1.3; color: var(--text); background: var(--card);
   border: 1px solid var(--line); border-radius: .45rem; padding: .22rem .65rem; cursor: pointer; text-decoration: none;
   display: inline-block; white-space: nowrap; }
@@ -37,6 +39,8 @@ th[aria-sort="ascending"] a::after { content: " ▲" / ""; font-size: .7em; }
 th[aria-sort="descending"] a::after { content: " ▼" / ""; font-size: .7em; }
 tbody tr[data-instance]:hover td, tr[data-lit] td { background: color-mix(in srgb, var(--accent) 10%, transparent); }
 td, th { padding-left: .4rem; padding-right: .4rem; }
+td.name { white-space: normal; overflow-wrap: anywhere; min-width: 9rem; }
+h1 { overflow-wrap: anywhere; }
 td.long { white-space: normal; overflow-wrap: anywhere; min-width: 14rem; }
 
 .verdict { display: flex; gap: 1rem; align-items: flex-start; border-left: 4px solid var(--good); }

@@ -9,13 +9,18 @@ export const LIVE_SCRIPT = `
 "use strict";
 (() => {
   const PERIOD_MS = 5000;
+  const STALE_AFTER_MS = 3 * PERIOD_MS;
+  const GIVE_UP_MS = 25000;
   const main = document.querySelector("main");
   const bar = document.querySelector("[data-live-bar]");
   const [note, button] = bar.children;
   let paused = false;
   let newest = 0;
+  let settled = 0;
   let refreshedAtMs = Date.now();
   let failed = false;
+  const staleNotice = Object.assign(document.createElement("section"), { className: "notice stale", role: "alert" });
+  staleNotice.dataset.key = "stale";
 
   const keyOf = (node) => (node.nodeType === 1 ? node.getAttribute("data-key") : null);
   const isAlike = (left, right) => left.nodeType === right.nodeType && left.nodeName === right.nodeName;
@@ -80,10 +85,13 @@ export const LIVE_SCRIPT = `
 
   async function load() {
     const turn = ++newest;
-    const answer = await window.fetch(window.location.href, { headers: { accept: "text/html" } }).catch(() => undefined);
+    const { href } = window.location;
+    const answer = await window.fetch(href, { headers: { accept: "text/html" }, signal: AbortSignal.timeout(GIVE_UP_MS) }).catch(() => undefined);
     const isPage = answer?.headers.get("content-type")?.startsWith("text/html") === true;
     const text = isPage ? await answer.text().catch(() => undefined) : undefined;
-    if (turn !== newest) return;
+    // A response may take longer than the period, and still be the newest.
+    if (turn < settled || href.split("#")[0] !== window.location.href.split("#")[0]) return;
+    settled = turn;
     failed = text === undefined;
     if (!failed) {
       refreshedAtMs = Date.now();
@@ -95,8 +103,16 @@ export const LIVE_SCRIPT = `
   function say() {
     const seconds = Math.round((Date.now() - refreshedAtMs) / 1000);
     const since = new Date(refreshedAtMs).toLocaleTimeString();
-    note.textContent = failed ? "No response, as of " + since : paused ? "Paused, as of " + since : seconds < 8 ? "Live" : "As of " + seconds + " s ago";
-    bar.dataset.liveBar = failed ? "failed" : paused ? "paused" : "live";
+    // A frozen process fails no request: it just does not respond.
+    const isStale = failed || (!paused && Date.now() - refreshedAtMs > STALE_AFTER_MS);
+    main.toggleAttribute("data-stale", isStale);
+    if (!isStale) staleNotice.remove();
+    else if (!staleNotice.isConnected) {
+      staleNotice.textContent = "This page is stale: the process has not responded since " + since + ". It may be down or frozen, so look at another member.";
+      main.prepend(staleNotice);
+    }
+    note.textContent = isStale ? "No response, as of " + since : paused ? "Paused, as of " + since : seconds < 8 ? "Live" : "As of " + seconds + " s ago";
+    bar.dataset.liveBar = isStale ? "failed" : paused ? "paused" : "live";
     button.textContent = paused ? "Resume" : "Pause";
   }
 

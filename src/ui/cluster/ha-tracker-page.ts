@@ -91,7 +91,7 @@ function trackerPage(
 }
 
 function columnsOf(nowMs: number): Column<ElectedReplica>[] {
-  const leftMs = (row: ElectedReplica): number => row.receivedAtMs + row.failoverTimeoutMs - nowMs;
+  const leftMs = (row: ElectedReplica): number => row.seenAtMs + row.failoverTimeoutMs - nowMs;
   return [
     { key: "tenant", title: "Tenant", sortBy: (row) => row.tenant, cell: (row) => row.tenant },
     { key: "cluster", title: "Cluster", sortBy: (row) => row.cluster, cell: (row) => row.cluster },
@@ -121,9 +121,10 @@ function columnsOf(nowMs: number): Column<ElectedReplica>[] {
       key: "received",
       title: "Last samples",
       isNumber: true,
-      sortBy: (row) => row.receivedAtMs,
+      sortBy: (row) => row.seenAtMs,
+      // Other distributors tell of its samples only once in each update timeout.
       cell: (row) =>
-        html`<span title="${formatTime(row.receivedAtMs)}">${formatDuration(nowMs - row.receivedAtMs)} ago</span>`,
+        html`<span title="${formatTime(row.seenAtMs)}">at most ${formatDuration(nowMs - row.seenAtMs + 999)} ago</span>`,
     },
     {
       key: "failover",

@@ -8,6 +8,7 @@ import { wantsJson } from "../../http/accept.ts";
 import { requestParameters } from "../../http/parameters.ts";
 import { FormGuard, TOKEN_FIELD } from "../form-guard.ts";
 import {
+  formatAgo,
   formatBytes,
   formatCount,
   formatDuration,
@@ -20,7 +21,7 @@ import { sendPage } from "../layout.ts";
 import { redirectTo } from "../links.ts";
 import type { FormHandlers, FormPagesOptions, PageHandler } from "../page-handler.ts";
 import { MEMBERLIST_PATH } from "../paths.ts";
-import { type Column, sortedTable } from "../sorted-table.ts";
+import { type Column, compareCells, sortedTable } from "../sorted-table.ts";
 import type { MemberlistPageSource, MemberlistStatus, MemberView } from "./memberlist-source.ts";
 
 /** Of a value, in the page; JSON has all of it. */
@@ -28,6 +29,9 @@ const VALUE_CHARACTERS_MAX = 100_000;
 const MESSAGES_SHOWN = 200;
 /** The HA tracker has a key for each pair. */
 const KEYS_SHOWN = 500;
+const UNBOUNDED_ROWS_MAX = 25;
+/** The rest of a member's metadata is for other members, and in the JSON. */
+const META_TITLES = { role: "Role", zone: "Zone", ingester: "Ingester" };
 
 export function memberlistHandlers(
   { frame, formKey }: FormPagesOptions,
@@ -143,6 +147,7 @@ ${healthTile(status.healthScore)}
 </div>
 <section data-key="members"><h2>${membersTitle(status.members)}</h2>${bounded(
     "Members",
+    status.members.length,
     sortedTable(unwellFirst(status.members), {
       columns: memberColumns(status),
       rowKey: ({ name }) => name,
@@ -154,12 +159,16 @@ ${healthTile(status.healthScore)}
       ? html`<p class="soft">Nothing yet.</p>`
       : bounded(
           "Keys",
-          sortedTable(keys, {
-            columns: keyColumns(status.nowMs),
-            rowKey: ({ key }) => key,
-            parameters,
-            rowsMax: KEYS_SHOWN,
-          }),
+          keys.length,
+          sortedTable(
+            keys.toSorted((left, right) => compareCells(left.key, right.key)),
+            {
+              columns: keyColumns(status.nowMs),
+              rowKey: ({ key }) => key,
+              parameters,
+              rowsMax: KEYS_SHOWN,
+            },
+          ),
         )
   }${keys.length > KEYS_SHOWN ? html`<p class="soft">The first ${KEYS_SHOWN} of ${formatCount(keys.length)} keys; the JSON has all.</p>` : undefined}
 ${convergence(status, keys)}</section>
@@ -167,14 +176,17 @@ ${messages(source.history(), guard)}`;
 }
 
 /** A long table scrolls in place, so that the page stays short whatever the size of the cluster. */
-function bounded(name: string, content: Html): Html {
-  return html`<div class="bounded" role="region" aria-label="${name}" tabindex="0">${content}</div>`;
+function bounded(name: string, rows: number, content: Html): Html {
+  if (rows <= UNBOUNDED_ROWS_MAX) return content;
+  return html`<div class="bounded" role="region" aria-label="${name}" tabindex="0">${content}</div><p class="soft">Scroll for all ${formatCount(rows)}.</p>`;
 }
 
 function unwellFirst(members: readonly MemberView[]): MemberView[] {
   const rank = ({ status }: MemberView): number =>
     ["dead", "suspect", "alive", "left"].indexOf(status);
-  return members.toSorted((left, right) => rank(left) - rank(right));
+  return members.toSorted(
+    (left, right) => rank(left) - rank(right) || compareCells(left.name, right.name),
+  );
 }
 
 function tile(title: string, value: string, note: string, tone = ""): Html {
@@ -205,7 +217,10 @@ const MEMBER_TONE: Readonly<Record<MemberView["status"], string>> = {
 };
 
 function memberColumns(status: MemberlistStatus): Column<MemberView>[] {
-  const metaKeys = [...new Set(status.members.flatMap(({ meta }) => Object.keys(meta)))].sort();
+  const titles = Object.entries(META_TITLES).filter(([key]) =>
+    status.members.some(({ meta }) => key in meta),
+  );
+  const startedMs = ({ meta }: MemberView): number => Number(meta["started_ms"]);
   return [
     {
       key: "name",
@@ -222,14 +237,24 @@ function memberColumns(status: MemberlistStatus): Column<MemberView>[] {
         html`<span class="${MEMBER_TONE[member.status]}">${member.status}</span> <span class="soft">for ${formatDuration(member.statusForMs)}</span>`,
     },
     { key: "address", title: "Address", sortBy: (one) => one.address, cell: (one) => one.address },
-    ...metaKeys.map(
-      (key): Column<MemberView> => ({
+    ...titles.map(
+      ([key, title]): Column<MemberView> => ({
         key: `meta-${key}`,
-        title: `${key.slice(0, 1).toUpperCase()}${key.slice(1)}`,
+        title,
         sortBy: ({ meta }) => meta[key] ?? "",
         cell: ({ meta }) => meta[key] ?? "",
       }),
     ),
+    {
+      key: "started",
+      title: "Started",
+      isNumber: true,
+      sortBy: (member) => startedMs(member) || 0,
+      cell: (member) =>
+        startedMs(member) > 0
+          ? html`<span title="${formatTime(startedMs(member))}">${formatAgo(status.nowMs - startedMs(member))}</span>`
+          : "–",
+    },
     {
       key: "rtt",
       title: "Round trip",
@@ -327,7 +352,7 @@ function convergence(status: MemberlistStatus, keys: readonly KeyStatus[]): Html
   if (differing.length === 0) {
     return html`<p class="good">${known.length} of ${others.length} other members have reported, and are in sync.</p>`;
   }
-  return html`<p class="warn">Not all members are in sync yet, as of their last reports:</p>${bounded("Differences", html`<ul>${differing}</ul>`)}`;
+  return html`<p class="warn">Not all members are in sync yet, as of their last reports:</p>${bounded("Differences", differing.length, html`<ul>${differing}</ul>`)}`;
 }
 
 const DIRECTIONS: Readonly<Record<HistoryEntry["direction"], string>> = {

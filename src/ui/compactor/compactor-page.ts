@@ -13,6 +13,7 @@ import {
   rfc3339,
 } from "../format.ts";
 import { type Html, html } from "../html.ts";
+import { nameClass } from "../sorted-table.ts";
 import { type Verdict, verdictCard } from "../verdict.ts";
 import type { CompactorView, FinishedJobView } from "./compactor-source.ts";
 import { deletionsJson, deletionsSections, pausedVerdict } from "./deletions.ts";
@@ -147,13 +148,17 @@ function tenantColumns({ running, waiting }: CompactorView) {
 
 type HrefOf = (tenant: string) => string;
 
+function tenantCell(tenant: string, hrefOf: HrefOf): Html {
+  return html`<td class="${nameClass(tenant)}"><a href="${hrefOf(tenant)}">${tenant}</a></td>`;
+}
+
 function runningTable({ running }: CompactorView, nowMs: number, hrefOf: HrefOf): Html | undefined {
   if (running.length === 0) return undefined;
   return html`<section data-key="running"><h2>Running now</h2><div class="scroll"><table>
 <thead><tr><th>Tenant</th><th>Job</th><th>Time (UTC)</th><th class="number">Blocks</th><th class="number">Duration</th></tr></thead>
 <tbody>${running.map(
     ({ tenant, job, beganAtMs }) =>
-      html`<tr data-key="${tenant} ${job.key}"><td><a href="${hrefOf(tenant)}">${tenant}</a></td><td>${JOB_TEXT[job.kind]}</td><td>${rangeText(job)}</td><td class="number">${formatCount(job.blocks.length)}</td><td class="number">${formatDuration(nowMs - beganAtMs)}</td></tr>
+      html`<tr data-key="${tenant} ${job.key}">${tenantCell(tenant, hrefOf)}<td>${JOB_TEXT[job.kind]}</td><td>${rangeText(job)}</td><td class="number">${formatCount(job.blocks.length)}</td><td class="number">${formatDuration(nowMs - beganAtMs)}</td></tr>
 `,
   )}</tbody></table></div></section>`;
 }
@@ -166,7 +171,7 @@ function waitingTable({ waiting }: CompactorView, nowMs: number, hrefOf: HrefOf)
 <thead><tr><th>Tenant</th><th>Error</th><th class="number">Failures</th><th class="number">Next retry</th></tr></thead>
 <tbody>${shown.slice(0, WAITING_SHOWN).map(
     ({ tenant, key, failures, nextTryMs, message }) =>
-      html`<tr data-key="${tenant} ${key}"><td><a href="${hrefOf(tenant)}">${tenant}</a></td><td class="long">${message}</td><td class="number">${formatCount(failures)}</td><td class="number">${untilText(nextTryMs, nowMs)}</td></tr>
+      html`<tr data-key="${tenant} ${key}">${tenantCell(tenant, hrefOf)}<td class="long">${message}</td><td class="number">${formatCount(failures)}</td><td class="number">${untilText(nextTryMs, nowMs)}</td></tr>
 `,
   )}</tbody></table></div>${more > 0 ? html`<p class="soft">and ${formatCount(more)} more</p>` : undefined}</section>`;
 }
@@ -188,7 +193,7 @@ function finishedTable(
   if (finished.length === 0) return undefined;
   const row = ({ tenant, job, beganAtMs, endedAtMs, outcome, message }: FinishedJobView): Html => {
     const [tone, text] = OUTCOME[outcome] ?? ["bad", "failed"];
-    return html`<tr data-key="${tenant} ${job.key} ${endedAtMs}"><td title="${formatTime(endedAtMs)}">${formatAgo(nowMs - endedAtMs)}</td><td><a href="${hrefOf(tenant)}">${tenant}</a></td><td>${JOB_TEXT[job.kind]}</td><td class="detail">${rangeText(job)}</td><td class="number detail">${formatCount(job.blocks.length)}</td><td class="number detail">${formatDuration(endedAtMs - beganAtMs)}</td><td class="long"><span class="${tone}">${text}</span> <span class="soft">${message}</span></td></tr>
+    return html`<tr data-key="${tenant} ${job.key} ${endedAtMs}"><td title="${formatTime(endedAtMs)}">${formatAgo(nowMs - endedAtMs)}</td>${tenantCell(tenant, hrefOf)}<td>${JOB_TEXT[job.kind]}</td><td class="detail">${rangeText(job)}</td><td class="number detail">${formatCount(job.blocks.length)}</td><td class="number detail">${formatDuration(endedAtMs - beganAtMs)}</td><td class="long"><span class="${tone}">${text}</span> <span class="soft">${message}</span></td></tr>
 `;
   };
   return html`<section data-key="finished"><h2>Recent jobs</h2><div class="scroll"><table>

@@ -77,6 +77,11 @@ export function plannedJobsPage(data: PlannedJobsData, parameters: URLSearchPara
   const sizes = new Map(content.blocks.map((block) => [block.meta.ulid, sizeOf(block) ?? 0]));
   const bytesOf = ({ blocks }: PlannedJob): number =>
     blocks.reduce((sum, ulid) => sum + (sizes.get(ulid) ?? 0), 0);
+  // A listing also counts meta.json and marks, which would give a block a second size on this page.
+  const pending = data.pending.map((one) => ({
+    ...one,
+    sizeBytes: sizes.get(one.ulid) || one.sizeBytes,
+  }));
   const view = blocksView(content, {
     tenant,
     parameters,
@@ -89,7 +94,7 @@ ${jobs.length === 0 ? nothingToDo() : figures(jobs, { blockCount: content.blocks
 ${view.timeLine}
 ${view.panel}
 ${jobs.length === 0 ? undefined : jobsTable(jobs, { states, nowMs, bytesOf, hrefOf })}
-${pendingTable(tenant, data.pending, nowMs)}
+${pendingTable(tenant, pending, nowMs)}
 ${leftAlone(content.blocks, hrefOf)}
 <section data-key="table"><h2>Blocks</h2>${blocksTable(shown, { parameters, nowMs, hrefOf })}</section>`;
 }

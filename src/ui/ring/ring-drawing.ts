@@ -3,7 +3,7 @@
  * keys; the thin one inside of it shows where on the ring those keys lie. Key 0 is at the top, keys go clockwise.
  */
 import type { InstanceStatus, RingStatus } from "../../ring/status.ts";
-import { formatCount, formatDuration, formatShare } from "../format.ts";
+import { formatDuration, formatNumberOf, formatShare } from "../format.ts";
 import { type Html, html } from "../html.ts";
 import {
   type Circle,
@@ -54,7 +54,7 @@ function centre({ instances, replicationFactor }: RingStatus): readonly string[]
   return [
     `${healthy} of ${instances.length}`,
     "healthy",
-    tokens === 0 ? "" : `${formatCount(tokens)} tokens, RF ${replicationFactor}`,
+    tokens === 0 ? "" : `${formatNumberOf(tokens, "token", "tokens")}, RF ${replicationFactor}`,
   ];
 }
 

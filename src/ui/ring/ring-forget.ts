@@ -79,6 +79,7 @@ function questionOf(source: RingPageSource, id: string): Question {
             `it is alive (heartbeat ${formatDuration(instance.heartbeatAgeMs)} ago) and would re-register with its next heartbeat.`,
           ]
         : []),
+      ...(instance.hasStopped ? ["it has only just stopped, and may be restarting."] : []),
       ...(reason === undefined ? [] : [`${reason}.`]),
     ],
   };
@@ -125,9 +126,10 @@ ${notice === undefined ? undefined : html`<section class="notice" role="alert">$
 <section>
 <p>${stateBadge(instance)} at ${instance.address}, last heartbeat ${formatDuration(instance.heartbeatAgeMs)} ago.
 It is removed from the ring on all members, and its share of the keys goes to its neighbours. Nothing on its disk is touched.</p>
-${instance.isAlive ? html`<p class="warn"><b>It is alive.</b> It will re-register with its next heartbeat, with the same tokens. To remove it, stop it: it leaves by itself.</p>` : undefined}
+${instance.isAlive ? html`<p class="warn"><b>It is alive.</b> It will re-register with its next heartbeat, with the same tokens. ${kind.removal ?? "To remove it, stop it: it leaves by itself."}</p>` : undefined}
+${instance.hasStopped ? html`<p class="warn"><b>It is down.</b> Start it again with its disk. Forget it only if it will not come back.</p>` : undefined}
 <h2>Without it</h2>
-${impactList(kind, status, impactOf(kind, source, id))}
+${impactList(kind, status, id, impactOf(kind, source, id))}
 </section>
 <section>
 <form method="post" action="${back}">
@@ -135,7 +137,7 @@ ${impactList(kind, status, impactOf(kind, source, id))}
 ${
   doubts.length === 0
     ? undefined
-    : html`<p><label><input type="checkbox" name="confirm" value="yes" required> ${instance.isAlive ? "I know that it is alive" : "I know what is lost with it"}: forget it anyway</label></p>`
+    : html`<p><label><input type="checkbox" name="confirm" value="yes" required> ${instance.isAlive ? "I know that it is alive" : "I know that it will not come back, and what is lost with it"}: forget it anyway</label></p>`
 }
 <button type="submit" class="button danger">Forget ${id}</button>
 <a class="button" href="${back}">Cancel</a>

@@ -1,7 +1,14 @@
 /** What would become of the ring without one instance: for its panel, and for whoever is about to forget it. */
 import type { Loss } from "../../ring/impact.ts";
 import type { InstanceStatus, RingStatus } from "../../ring/status.ts";
-import { formatCount, formatDuration, formatShare, formatSome, formatTime } from "../format.ts";
+import {
+  formatCount,
+  formatDuration,
+  formatNumberOf,
+  formatShare,
+  formatSome,
+  formatTime,
+} from "../format.ts";
 import { type Html, html } from "../html.ts";
 import type { RingKind } from "./ring-kind.ts";
 import type { InstanceImpact, RingPageSource } from "./ring-source.ts";
@@ -21,11 +28,15 @@ export function impactOf(
 export function impactList(
   kind: RingKind,
   status: RingStatus,
+  id: string,
   found: InstanceImpact | undefined,
 ): Html {
   if (found === undefined) {
-    const healthy = status.instances.filter(({ isAlive }) => isAlive).length;
-    return html`<p>${kind.purpose} Other instances take over its work; ${healthy} of ${status.instances.length} are healthy now.</p>`;
+    if (kind.isIrreplaceable) return html`<p>${kind.purpose}</p>`;
+    const others = status.instances.filter((one) => one.isAlive && one.id !== id).length;
+    return others === 0
+      ? html`<p class="warn">No other ${kind.one} is healthy, so its work stops until one is started.</p>`
+      : html`<p>${kind.purpose} ${formatNumberOf(others, "other healthy instance takes", "other healthy instances take")} over its work.</p>`;
   }
   const { writes, reads } = found.impact;
   return html`<ul class="impact">
@@ -45,7 +56,7 @@ function readsItem(reads: Loss, reasonToKeep: string | undefined): Html {
 function lossText(loss: Loss, failing: string, fine: string): string {
   if (!isLost(loss)) return `${fine}.`;
   const also = loss.because.length === 0 ? "" : `; also missing: ${formatSome(loss.because)}`;
-  return `${failing} ${formatShare(loss.share)} of the keys (${formatCount(loss.rangesBelowQuorum)} ranges)${also}.`;
+  return `${failing} ${formatShare(loss.share)} of the keys (${formatNumberOf(loss.rangesBelowQuorum, "range", "ranges")})${also}.`;
 }
 
 /** Everything that is known of one instance; `?without=ID` opens it. */
@@ -64,7 +75,7 @@ export function instancePanel(
 ${close}<h2>${id}</h2>
 <div class="two">
 <dl>${facts(instance, status).map(([name, value]) => html`<div><dt>${name}</dt><dd>${value}</dd></div>`)}</dl>
-<div><h3>If it were lost</h3>${impactList(kind, status, impactOf(kind, source, id))}
+<div><h3>If it were lost</h3>${impactList(kind, status, id, impactOf(kind, source, id))}
 <p><a class="button" href="?${new URLSearchParams({ forget: id }).toString()}">Forget ${id}…</a></p></div>
 </div>
 </section>`;

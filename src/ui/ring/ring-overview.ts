@@ -2,7 +2,7 @@
 import { maxOf, minOf } from "../../base/arrays.ts";
 import type { Loss } from "../../ring/impact.ts";
 import type { RingStatus, ZoneStatus } from "../../ring/status.ts";
-import { formatShare, formatTime } from "../format.ts";
+import { formatNumberOf, formatShare, formatTime } from "../format.ts";
 import { type Html, html } from "../html.ts";
 import { ringDrawing } from "./ring-drawing.ts";
 import { ringKind } from "./ring-kind.ts";
@@ -48,7 +48,7 @@ function figures(source: RingPageSource, status: RingStatus): Html {
             "Writes",
             quorumText(
               quorum.writes,
-              `${minSuccess(status)} of ${replicationFactor} replicas for every key`,
+              `${minSuccess(status)} of ${formatNumberOf(replicationFactor, "replica", "replicas")} for every key`,
             ),
           ],
           ["Reads", quorumText(quorum.reads, "every acknowledged sample is reachable")],

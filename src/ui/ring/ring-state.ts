@@ -16,12 +16,15 @@ const STATES: readonly ShownState[] = [
   { letter: "J", tone: "joining", name: "JOINING" },
   { letter: "L", tone: "leaving", name: "LEAVING" },
   { letter: "S", tone: "leaving", name: "SUSPECT" },
+  { letter: "D", tone: "unhealthy", name: "DOWN" },
   { letter: "X", tone: "unhealthy", name: "UNREACHABLE" },
   { letter: "U", tone: "unhealthy", name: "UNHEALTHY" },
 ];
 
-export function shownState(instance: Pick<InstanceStatus, "state" | "gossip">): ShownState {
-  const state = observedState(instance);
+type Stated = Pick<InstanceStatus, "state" | "gossip" | "hasStopped">;
+
+export function shownState(instance: Stated): ShownState {
+  const state = instance.hasStopped ? "DOWN" : observedState(instance);
   return STATES.find(({ name }) => name === state) ?? { letter: "?", tone: "pending", name: state };
 }
 
@@ -30,7 +33,7 @@ export function plainState({ state }: Pick<InstanceStatus, "state">): string {
   return state.replace(/, read-only$/, "");
 }
 
-export function stateBadge(instance: Pick<InstanceStatus, "state" | "gossip">): Html {
+export function stateBadge(instance: Stated): Html {
   const { letter, tone, name } = shownState(instance);
   return html`<span class="state"><b class="letter ${tone}">${letter}</b>${name}</span>`;
 }

@@ -5,15 +5,20 @@ import { formatDuration, formatNumberOf, formatShare, formatSome } from "../form
 import type { Verdict } from "../verdict.ts";
 import { ringKind } from "./ring-kind.ts";
 
-export function ringVerdict(name: string, status: RingStatus): Verdict {
+/** `isNeeded`: whether an empty ring is a fault. */
+export function ringVerdict(
+  name: string,
+  status: RingStatus,
+  isNeeded = ringKind(name).neededBy.length > 0,
+): Verdict {
   const kind = ringKind(name);
   const { instances } = status;
-  if (instances.length === 0 && name === "sidecar") {
-    return { tone: "good", title: "This cluster has no sidecars", facts: [], advice: [] };
+  if (instances.length === 0 && !isNeeded) {
+    return { tone: "good", title: `This cluster has no ${kind.many}`, facts: [], advice: [] };
   }
   if (instances.length === 0) {
     return {
-      tone: "bad",
+      tone: kind.hasQuorum ? "bad" : "warn",
       title: `No ${kind.one} is in the ring`,
       facts: [],
       advice: [
@@ -40,7 +45,7 @@ function presenceVerdict(name: string, { instances }: RingStatus): Verdict {
   return {
     tone: dead.length === instances.length ? "bad" : "warn",
     title: `${dead.length} of ${formatNumberOf(instances.length, one, many)} ${dead.length === 1 ? "is" : "are"} unhealthy`,
-    facts: [silentFact(dead)],
+    facts: downFacts(dead),
     advice: [
       name === "sidecar"
         ? "Queries that need them fail or warn. Restart them, or Forget those that are permanently gone."
@@ -73,20 +78,26 @@ function quorumVerdict(name: string, status: RingStatus): Verdict {
       tone: "good",
       title: "Healthy: all writes and reads have quorum",
       facts: [
-        `Each series goes to ${formatNumberOf(Math.min(status.replicationFactor, status.instances.length), one(name), many)}, and a write is acknowledged once ${needed} of them ${needed === 1 ? "has" : "have"} it.`,
+        `Each series goes to ${formatNumberOf(status.replicationFactor, one(name), many)}, and a write is acknowledged once ${needed} of them ${needed === 1 ? "has" : "have"} it.`,
       ],
       advice: [],
     };
   }
+  const down = status.instances.filter(({ isAlive }) => !isAlive).map(({ id }) => id);
   return {
     tone: "warn",
     title: "Writes and reads work, but the ring is degraded",
     facts,
-    advice: status.instances.some(({ isAlive }) => !isAlive)
-      ? [
-          "Restore the unhealthy instances soon: until then, one more failure may lose quorum. Select an instance in the table to see what would happen without it.",
-        ]
-      : [],
+    advice: [
+      ...(down.length === 0
+        ? []
+        : [
+            `Start ${formatSome(down)} soon: until then, one more failure may lose quorum. Select an instance in the table to see what would happen without it.`,
+          ]),
+      ...(status.instances.length < status.replicationFactor
+        ? [`Start or add ${many}, until there are ${status.replicationFactor}.`]
+        : []),
+    ],
   };
 }
 
@@ -109,7 +120,7 @@ function brokenTitle(writesFail: boolean, readsFail: boolean): string {
 }
 
 function writesFact({ share, because }: Loss, needed: number): string {
-  return `${formatShare(share)} of the keys cannot be written to ${needed} instances: pushes that touch them fail with 5xx, and senders retry${missing(because)}.`;
+  return `${formatShare(share)} of the keys cannot be written to ${formatNumberOf(needed, "instance", "instances")}: pushes that touch them fail with 5xx, and senders retry${missing(because)}.`;
 }
 
 function readsFact({ share, because }: Loss): string {
@@ -144,7 +155,7 @@ function brokenAdvice(
 }
 
 /** One line for each kind of instance that is not as it should be. */
-function trouble({ instances }: RingStatus): string[] {
+function trouble({ instances, replicationFactor }: RingStatus): string[] {
   const dead = instances.filter(({ isAlive }) => !isAlive);
   const moving = instances.filter(
     ({ isAlive, state }) => isAlive && !["ACTIVE", "ACTIVE, read-only"].includes(state),
@@ -152,7 +163,12 @@ function trouble({ instances }: RingStatus): string[] {
   const readOnly = instances.filter(({ isAlive, readOnly }) => isAlive && readOnly);
   const suspect = instances.filter(({ isAlive, gossip }) => isAlive && gossip === "suspect");
   return [
-    ...(dead.length === 0 ? [] : [silentFact(dead)]),
+    ...downFacts(dead),
+    ...(instances.length >= replicationFactor
+      ? []
+      : [
+          `The ring has only ${formatNumberOf(instances.length, "instance", "instances")} for a replication factor of ${replicationFactor}.`,
+        ]),
     ...(suspect.length === 0
       ? []
       : [`Not responding to gossip probes: ${formatSome(suspect.map(({ id }) => id))}.`]),
@@ -167,12 +183,13 @@ function trouble({ instances }: RingStatus): string[] {
   ];
 }
 
-function silentFact(dead: readonly InstanceStatus[]): string {
+function downFacts(dead: readonly InstanceStatus[]): string[] {
   const longest = [...dead].sort((left, right) => right.heartbeatAgeMs - left.heartbeatAgeMs);
-  const names = longest.map(
-    ({ id, heartbeatAgeMs }) => `${id} (no heartbeat for ${formatDuration(heartbeatAgeMs)})`,
-  );
-  return `Unhealthy: ${formatSome(names)}.`;
+  const names = longest.map(({ id, heartbeatAgeMs, hasStopped }) => {
+    const age = formatDuration(heartbeatAgeMs);
+    return `${id} (${hasStopped ? `stopped ${age} ago` : `no heartbeat for ${age}`})`;
+  });
+  return dead.length === 0 ? [] : [`Unhealthy: ${formatSome(names)}.`];
 }
 
 function anOr(noun: string): string {

@@ -1,6 +1,7 @@
 /** A ring for its pages, together with what gossip knows of its members. For pages only: pushes and queries go by heartbeats. */
 
 import { type RestartSafety, restartSafety } from "../../replication/restart-safety.ts";
+import { isStopped } from "../../replication/succession.ts";
 import { type Impact, whatIf } from "../../ring/impact.ts";
 import { RingView } from "../../ring/ring-view.ts";
 import type { RingWatch } from "../../ring/ring-watch.ts";
@@ -77,16 +78,25 @@ function withGossip(
   const failing = gossip.failing();
   const instances = status.instances.map((instance): InstanceStatus => {
     const known = failing.get(instance.id);
-    if (known === undefined) return instance;
-    return { ...instance, gossip: known, isAlive: instance.isAlive && known !== "dead" };
+    const hasStopped = isStopped(instance);
+    return {
+      ...instance,
+      ...(known && { gossip: known }),
+      ...(hasStopped && { hasStopped }),
+      isAlive: instance.isAlive && known !== "dead" && !hasStopped,
+    };
   });
   const dead = instances.filter((instance) => instance.gossip === "dead").map(({ id }) => id);
-  if (dead.length === 0) return { ...status, instances };
   const zones = status.zones.map((zone) => ({
     ...zone,
     alive: instances.filter((instance) => instance.isAlive && instance.zone === zone.zone).length,
   }));
-  return { ...status, instances, zones, quorum: quorumWithout(dead) };
+  return {
+    ...status,
+    instances,
+    zones,
+    quorum: dead.length === 0 ? status.quorum : quorumWithout(dead),
+  };
 }
 
 function gossipEvents(ring: RingWatch, gossip: GossipNews): RingEvent[] {

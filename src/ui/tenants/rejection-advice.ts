@@ -1,4 +1,6 @@
 /** What an operator can change about each reason for a rejection. */
+import { ERROR_RULES } from "../../http/errors.ts";
+
 export interface Advice {
   /** Keys under `limits`, which the runtime configuration can override for one tenant. */
   readonly limits?: readonly string[];
@@ -91,8 +93,15 @@ const ADVICE: ReadonlyMap<string, Advice> = new Map(
   }),
 );
 
+/** A push that is refused as a whole has the ID of its error as its reason. */
+function ofError(reason: string): Advice {
+  const rule = Object.hasOwn(ERROR_RULES, reason) ? ERROR_RULES[reason] : undefined;
+  return { text: rule?.meaning.replaceAll("`", "") ?? "The example's message names the cause." };
+}
+
 export function adviceFor(reason: string): Advice {
   const [, component, limit] = /^(ingester|distributor)-(max-.+)$/.exec(reason) ?? [];
-  const ofInstance = limit === undefined ? {} : { flag: `${component}.instance-limits.${limit}` };
+  const ofInstance =
+    limit === undefined ? ofError(reason) : { flag: `${component}.instance-limits.${limit}` };
   return ADVICE.get(reason) ?? (reason.startsWith("native-histogram-") ? FIX_SENDER : ofInstance);
 }

@@ -8,8 +8,6 @@ import { type IngesterRing, queryAllIngesters } from "./every-ingester.ts";
 export interface RingUserStats {
   /** Sorted by tenant. Replicas count once. */
   readonly stats: readonly UserStats[];
-  /** Divisor of the sums: the replication factor, or the number of ingesters if smaller. */
-  readonly copies: number;
   /** If not empty, the figures are estimates. */
   readonly warnings: readonly string[];
 }
@@ -25,7 +23,7 @@ export async function allUserStats(
     (member, either) => clientFor(member).allUserStats(either),
     signal,
   );
-  return { stats: summed(results.flat(), copies), copies: Math.round(copies()), warnings };
+  return { stats: summed(results.flat(), copies), warnings };
 }
 
 function summed(all: readonly UserStats[], copies: (tenant: string) => number): UserStats[] {

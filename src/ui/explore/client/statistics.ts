@@ -1,5 +1,5 @@
 /** What a query cost, from `stats=all`. What a server does not say is left out. */
-import { formatBytes, formatCount } from "../../format.ts";
+import { formatBytes, formatCount, formatNumberOf } from "../../format.ts";
 
 export interface Statistics {
   readonly samples?: { readonly totalQueryableSamples?: number; readonly peakSamples?: number };
@@ -57,7 +57,7 @@ export function statisticsRows({ samples, timings, storage, ...frontend }: Stati
     row("From ingesters", ingesters, fetchedText),
     row("From blocks", blocksRead, (part) =>
       [
-        `${formatCount(part.count ?? 0)} blocks`,
+        `${formatNumberOf(part.count ?? 0, "block", "blocks")}`,
         ...(part.resolutions ?? []),
         fetchedText(part),
       ].join(", "),
