@@ -134,6 +134,7 @@ dt { color: var(--soft); } dd { margin: 0; overflow-wrap: anywhere; }
 }
 @media (max-width: 44rem) {
   .detail { display: none; }
+  th { white-space: normal; }
   header, main, footer { padding-left: .6rem; padding-right: .6rem; }
   section { padding: .9rem .8rem; }
   svg.bar { display: none; }

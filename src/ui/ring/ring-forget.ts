@@ -125,7 +125,8 @@ function questionPage(
 ${notice === undefined ? undefined : html`<section class="notice" role="alert">${notice}</section>`}
 <section>
 <p>${stateBadge(instance)} at ${instance.address}, last heartbeat ${formatDuration(instance.heartbeatAgeMs)} ago.
-It is removed from the ring on all members, and its share of the keys goes to its neighbours. Nothing on its disk is touched.</p>
+It is removed from the ring on all members, and its share of the keys goes to its neighbours. Nothing on its disk is touched.
+For a dead machine, <code>muninn tool ring evict</code> clears its other rings too.</p>
 ${instance.isAlive ? html`<p class="warn"><b>It is alive.</b> It will re-register with its next heartbeat, with the same tokens. ${kind.removal ?? "To remove it, stop it: it leaves by itself."}</p>` : undefined}
 ${instance.hasStopped ? html`<p class="warn"><b>It is down.</b> Start it again with its disk. Forget it only if it will not come back.</p>` : undefined}
 <h2>Without it</h2>

@@ -35,7 +35,7 @@ const KINDS: Readonly<Record<string, Omit<RingKind, "one" | "many">>> = {
     title: "Store-gateway ring",
     hasQuorum: false,
     purpose: "Store-gateways shard the blocks in object storage among themselves.",
-    neededBy: ["querier"],
+    neededBy: ["ingester", "querier"],
   },
   compactor: {
     title: "Compactor ring",
