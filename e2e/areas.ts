@@ -93,8 +93,8 @@ export const AREAS: Readonly<Record<string, Area>> = {
     tests: "cloud-buckets cloud-life s3 s3-encryption s3-faults s3-kill s3-operations s3-roles",
   },
   pages: {
-    paths: ["src/ui/", "src/status/", "src/http/", "test/ui/", "test/ui-browser/"],
-    tests: `explore explore-stale operator-pages ui-browser/cardinality ui-browser/layout ui-browser/pages
+    paths: ["src/ui/", "src/status/", "src/http/", "src/metering/", "test/ui/", "test/ui-browser/"],
+    tests: `explore explore-stale operator-pages teams ui-browser/cardinality ui-browser/layout ui-browser/pages
       ui-browser/foreign-host ui-browser/queries ui-browser/rules`,
   },
   cluster: {

@@ -1,7 +1,7 @@
 /** The commands and files of docs/query and of the monitoring page, taken from the pages. */
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
-import { copyFile, writeFile } from "node:fs/promises";
+import { copyFile, readFile, writeFile } from "node:fs/promises";
 import { userInfo } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
@@ -235,25 +235,27 @@ test("Prometheus loads the alerts and scrapes Muninn, whose health can be read",
   // The machine's disk may be nearly full.
   const health = await run(blocksOf("operate/monitoring.md", "Status pages")[0], muninn.url);
   assert.match(health, /^(?:good|warn)\n$/);
+});
 
-  const [usage, bytes] = blocksOf("operate/monitoring.md", "Usage by tenant");
-  await pollUntil(
-    "the tenant's usage",
-    WAIT_MS,
-    async () => {
-      await muninn.deliver(TENANT, [series({ __name__: "a" }), series({ __name__: "b" })]);
-      const printed = await runBlock(usage, { replace });
-      const values = printed.matchAll(/"user":"team-a"\},"value":\[[\d.]+,"([\d.]+)"/g);
-      const [samples = 0, active] = Array.from(values, ([, value]) => Number(value));
-      assert.ok(samples > 0 && active === 2, printed);
-      return true;
-    },
-    500,
-  );
+test("usage can be saved and summed, and explains a gap", {
+  skip: unlessInstalled("curl", "jq"),
+}, async () => {
+  await using folder = await temporaryFolder("manual-query");
+  const flags = ["-compactor.cleanup-interval=1s"];
+  await using muninn = await Muninn.start({ dataDirectory: join(folder.path, "data"), flags });
+  await muninn.deliver(TENANT, [series({ __name__: "a" }), series({ __name__: "b" })]);
+  const early = { labels: { __name__: "a" }, samples: [{ timestampMs: 4e12, value: 1 }] };
+  assert.equal((await muninn.push(TENANT, [early])).status, 400);
   await muninn.flush();
-  await writeFile(join(folder.path, "muninn.yaml"), `data_dir: ${join(folder.path, "data")}\n`);
-  const stored = await runBlock(bytes, { replace: { "/etc/muninn": folder.path } });
-  assert.match(stored, /^team-a [1-9]\d*$/m);
+  const [save, sum] = blocksOf("operate/monitoring.md", "Usage by tenant");
+  const isCounted = async () =>
+    /^\S+ team-a 2 open$/m.test(await run(sum, muninn.url)) || undefined;
+  await pollUntil("the tenant's samples", WAIT_MS, isCounted, 500);
+  const file = join(folder.path, "usage.csv");
+  await runBlock(save, { replace: { [EXAMPLE_URL]: muninn.url, "usage.csv": file } });
+  assert.match(await readFile(file, "utf8"), /^[\d-]+,"team-a",open,/m);
+  const [gap] = blocksOf("operate/monitoring.md", "Why is there a gap yesterday?");
+  assert.match(await run(gap, muninn.url), /^\S+ too-far-in-future: 1 pushes, 1 samples$/m);
 });
 
 test("nginx serves pushes, queries, tools and pages below a path", {

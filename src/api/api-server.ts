@@ -13,6 +13,7 @@ import { endedWith } from "../http/disconnect.ts";
 import { bodyOf, lengthOf } from "../http/long-body.ts";
 import { requestParameters } from "../http/parameters.ts";
 import { routeName } from "../http/route-names.ts";
+import type { TrafficMeter } from "../metering/traffic-meter.ts";
 import type { QuerierOptions } from "../query/options.ts";
 import { newQueryStats } from "../query/stats.ts";
 import { isFederated } from "../query/tenants.ts";
@@ -44,6 +45,7 @@ export interface QueryOverview {
 
 export interface ApiServerDependencies {
   readonly overview: QueryOverview;
+  readonly meter?: Pick<TrafficMeter, "addQuery">;
   readonly metrics: QueryApiMetrics;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -126,6 +128,7 @@ export class ApiServer {
       void reply.header("server-timing", serverTiming(call.stats, outcome.wallMs));
       leave?.();
       metrics.tenants.noteFetched(tenant, call.stats.fetchedSeries);
+      if (isQuery) this.#deps.meter?.addQuery(tenant, call.stats);
       // Off the client's path. Also, the error handler sets a failure's status after this.
       whenClosed(reply, () => {
         this.#observe(request, reply, url, outcome.wallMs);

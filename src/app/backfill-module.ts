@@ -26,6 +26,7 @@ export const backfillModule: Module<Parts> = moduleOf<Parts>()(
     "ruleParser",
     "ruleSource",
     "metricUsage",
+    "metering",
     "compactor?",
   ],
   ({ config, machine }, parts) => {
@@ -43,7 +44,11 @@ export const backfillModule: Module<Parts> = moduleOf<Parts>()(
       sourceTenantsMax: config.tenantFederation.maxTenants,
     };
     const backfiller = new Backfiller(options, {
-      queries: recordedRuleQueries(parts.querier.querier, parts.metricUsage, limits),
+      queries: recordedRuleQueries(
+        parts.metering.meter.metered(parts.querier.querier),
+        parts.metricUsage,
+        limits,
+      ),
       limits,
       clock: machine.clock,
       memory: machine.memory,

@@ -9,6 +9,7 @@ import type { Config } from "../config/config.ts";
 import type { Target } from "../config/targets.ts";
 import { appenderModule } from "./appender-module.ts";
 import { exemplarMetadataClientsModule } from "./exemplar-metadata-modules.ts";
+import { meteringModule } from "./metering-module.ts";
 import type { Module } from "./module.ts";
 import { pagesModule } from "./pages-module.ts";
 import type { Parts } from "./parts.ts";
@@ -36,6 +37,7 @@ export async function loadModules(targets: readonly Target[]): Promise<readonly 
     ruler?.rulerRingModule,
     identityModules,
     usageModule,
+    meteringModule,
     ingester?.ingesterModules,
     exemplarMetadataClientsModule,
     distributor?.distributorRingModules,

@@ -27,6 +27,7 @@ export const pagesModule = module(
     "cluster",
     "rings",
     "rpc",
+    "metering",
     "haTracker?",
     "bucket?",
     "bucketGate?",
@@ -82,6 +83,7 @@ export const pagesModule = module(
         health,
         usage,
         seriesDeletions: seriesDeletionsSource(context, parts),
+        dailyUsage: parts.metering.page,
         cluster: clusterSources(context, parts),
         blocks: blocksSources(context.machine.clock, parts),
         rules: parts.rulers && {

@@ -21,6 +21,7 @@ import type { HttpServer } from "../http/server.ts";
 import type { ExemplarMetadataStore } from "../ingester/exemplars-metadata/store.ts";
 import type { Ingester } from "../ingester/ingester.ts";
 import type { Lifecycler } from "../ingester/lifecycler.ts";
+import type { TrafficMeter } from "../metering/traffic-meter.ts";
 import type { QuerierComponent } from "../querier/component.ts";
 import type { WithSidecarsDependencies } from "../querier/sources/sidecars/with-sidecars.ts";
 import type { ExemplarMetadataService } from "../query/exemplar-metadata-service.ts";
@@ -43,6 +44,7 @@ import type { RuleSource } from "../ruler/store/source.ts";
 import type { Sidecar } from "../sidecar/sidecar.ts";
 import type { StoreGatewayComponent } from "../store-gateway/component.ts";
 import type { Manifest } from "../tsdb/manifest.ts";
+import type { UsagePageSource } from "../ui/usage/usage-page.ts";
 import type { UsageRecorder } from "../usage/recorder.ts";
 import type { Appender } from "../write/appender.ts";
 import type { ObservedAppender } from "../write/observed-appender.ts";
@@ -61,6 +63,7 @@ export interface Parts {
   readonly gate: TrafficGate;
   readonly cluster: Cluster;
   readonly metricUsage: UsageRecorder;
+  readonly metering: { readonly meter: TrafficMeter; readonly page: UsagePageSource };
   readonly rings: Rings;
   readonly rpc: Rpc;
   readonly ingester: {

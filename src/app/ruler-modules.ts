@@ -159,6 +159,7 @@ export const rulerModules: readonly Module<Parts>[] = [
       "rulerRing",
       "rulerPeers",
       "metricUsage",
+      "metering",
       "ingester?",
     ],
     ({ config, explicit, machine, registry }, parts) => {
@@ -173,7 +174,11 @@ export const rulerModules: readonly Module<Parts>[] = [
       const io = new LiveIo(
         { ...config.ruler, federationEnabled: isRuleFederationOn(config) },
         {
-          queries: recordedRuleQueries(parts.querier.querier, parts.metricUsage, limits),
+          queries: recordedRuleQueries(
+            parts.metering.meter.metered(parts.querier.querier),
+            parts.metricUsage,
+            limits,
+          ),
           appender: new SeriesAppender(forRuleResults(parts.appender)),
           deletions: parts.deletions,
           limits,

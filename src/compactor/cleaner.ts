@@ -7,6 +7,7 @@ import { writeBucketIndex } from "../blocks/bucket-index-json.ts";
 import type { DeletedTenants } from "../blocks/deleted-tenants.ts";
 import { finalizeDeletions } from "../blocks/deletions/deletions-store.ts";
 import { storeUploadEnds } from "../blocks/upload-ends-store.ts";
+import { BlockMeter } from "./block-meter.ts";
 import type { DeleteAction, PauseReason } from "./deletion/actions.ts";
 import { Executor } from "./deletion/executor.ts";
 import type { MarkAges } from "./deletion/mark-ages.ts";
@@ -38,12 +39,14 @@ export class Cleaner {
   readonly #options: CompactorOptions;
   readonly #deps: CleanerDependencies;
   readonly #executor: Executor;
+  readonly #meter: BlockMeter;
   readonly #holds = new Map<string, Holds>();
 
   constructor(options: CompactorOptions, deps: CleanerDependencies) {
     this.#options = options;
     this.#deps = deps;
     this.#executor = new Executor(deps);
+    this.#meter = new BlockMeter(options, deps);
     this.reports = new DeletionReports(deps);
   }
 
@@ -63,6 +66,7 @@ export class Cleaner {
         plan: { ...plan, pauseReasons: [...plan.pauseReasons, ...pauseReasons] },
       });
       await this.#cleanBlocks(tenant, { ...review, plan }, signal);
+      await this.#meter.count(tenant, review, signal);
       const hasDeleted = plan.deletes.length > 0;
       if (confirmed.some((id) => hasDeleted || plan.erased.some((one) => one.id === id)))
         await this.#finishRequests(tenant, confirmed, signal);
@@ -72,6 +76,7 @@ export class Cleaner {
     this.#holds.delete(tenant);
     this.reports.note(tenant, review);
     this.#deps.inventories.forget(tenant);
+    this.#meter.forget(tenant);
     this.#forgetMetrics(tenant);
     if (review.kind !== "deleted" || review.mark === "unreadable") return undefined;
     // The mark may be Mimir's, or that of a request that failed halfway.
@@ -79,7 +84,10 @@ export class Cleaner {
     const { deletedTenants } = this.#deps;
     if (finishedAtMs === undefined) await deletedTenants?.suspend(tenant, requestedAtMs);
     else await deletedTenants?.erase(tenant, requestedAtMs, finishedAtMs);
-    if (review.plan.action) await this.#executor.apply(tenant, review.plan.action, signal);
+    const { action } = review.plan;
+    if (action) await this.#executor.apply(tenant, action, signal);
+    if (action && action.kind !== "renew-tenant-mark")
+      await this.#meter.close(tenant, this.#deps.clock.nowMs(), signal);
     return undefined;
   }
 
@@ -93,6 +101,7 @@ export class Cleaner {
     this.#holds.delete(tenant);
     this.#deps.inventories.forget(tenant);
     this.#deps.markAges.forget(tenant);
+    this.#meter.forget(tenant);
     this.reports.forget(tenant);
     this.#forgetMetrics(tenant);
   }

@@ -20,6 +20,7 @@ import { ClockCheck } from "./deletion/clock-check.ts";
 import { DISK_RECORDS, planDiskRecordExpiry } from "./deletion/disk-record-expiry.ts";
 import { Executor } from "./deletion/executor.ts";
 import { MarkAges } from "./deletion/mark-ages.ts";
+import { planMeteringExpiry } from "./deletion/metering-expiry.ts";
 import { planUsageExpiry } from "./deletion/usage-expiry.ts";
 import { VerifyBudget } from "./deletion/verified-plan.ts";
 import { IdleTenants, idleReviewPeriodMs } from "./idle-tenants.ts";
@@ -188,7 +189,7 @@ export class Compactor {
     await this.#expireRecords(new Set(all)).catch((error: unknown) => {
       signal.throwIfAborted();
       failures++;
-      logger.warn({ err: error }, "failed to delete expired records of metric usage or of disks");
+      logger.warn({ err: error }, "failed to delete expired records of usage or of disks");
     });
     return failures;
   }
@@ -205,8 +206,10 @@ export class Compactor {
       await executor.apply(tenant, action, signal);
     }
     if (ownership.ownsTenant(DISK_RECORDS) && this.#deps.limits.pauseReason === undefined) {
-      for await (const action of planDiskRecordExpiry(bucket, times, signal)) {
-        await executor.apply("", action, signal);
+      for (const plan of [planDiskRecordExpiry, planMeteringExpiry]) {
+        for await (const action of plan(bucket, times, signal)) {
+          await executor.apply("", action, signal);
+        }
       }
     }
     this.#expiredMs = clock.monotonicMs();

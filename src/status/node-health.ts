@@ -20,7 +20,7 @@ import { poolOf, type RpcPool } from "../rpc/http/rpc-pool.ts";
 import type { ClockOffset, DiskView, HealthSource, HealthView, MemoryView } from "../ui/views.ts";
 import { clusterRejections, ownRejections, type RejectionSources } from "./cluster-rejections.ts";
 import { memberClocks } from "./member-clocks.ts";
-import { Traffic } from "./traffic.ts";
+import { type RejectionMeter, Traffic } from "./traffic.ts";
 
 /** A disk that hangs must not take the page with it. */
 const DISK_WAIT_MS = 2_000;
@@ -33,6 +33,7 @@ export interface HealthParts {
   readonly cluster: Pick<Cluster, "fileVersions">;
   readonly rings: Pick<Rings, "distributor" | "all">;
   readonly rpc: Rpc;
+  readonly metering: { readonly meter: RejectionMeter };
   readonly distributor?: Distributor;
   readonly bucket?: ObjectStorage;
   readonly bucketGate?: { readonly problem: string | undefined };
@@ -58,7 +59,7 @@ export class NodeHealth implements HealthSource {
     this.#parts = parts;
     this.#startedMs = machine.clock.monotonicMs();
     this.node = instanceId("ingester", config, machine.hostName);
-    this.#traffic = new Traffic(machine.clock, registry, machine.logger);
+    this.#traffic = new Traffic(machine.clock, registry, machine.logger, parts.metering.meter);
     parts.http.onAnswer((request, answered) => this.#traffic.count(request, answered));
     this.#pool = poolOf(STATUS_CALLS, "member", parts.rpc.clientOptions, { clock: machine.clock });
     const distributorId = instanceId("distributor", config, machine.hostName);

@@ -7,6 +7,7 @@ import type { Logger } from "../base/logger.ts";
 import type { Refusal } from "../distributor/refusals.ts";
 import { answerFor } from "../http/errors.ts";
 import type { Answered } from "../http/server.ts";
+import type { TrafficMeter } from "../metering/traffic-meter.ts";
 import { SWEEP_PERIOD_MS, tenantLabels } from "../query/tenant-labels.ts";
 import type { TrafficCounts, TrafficWindow } from "../ui/views.ts";
 import { RejectionLines } from "./rejection-lines.ts";
@@ -29,6 +30,8 @@ const METRICS = {
 
 type Counts = { -readonly [Name in keyof TrafficCounts]: number };
 
+export type RejectionMeter = Pick<TrafficMeter, "addRejection">;
+
 interface Reading {
   readonly atMs: number;
   readonly counts: TrafficCounts;
@@ -39,6 +42,7 @@ export class Traffic {
   readonly #clock: Clock;
   readonly #registry: Registry;
   readonly #lines: RejectionLines;
+  readonly #meter: RejectionMeter | undefined;
   readonly #answers = {
     pushes: 0,
     pushesRejected: 0,
@@ -50,7 +54,8 @@ export class Traffic {
   #timer: Timer | undefined;
   #labelSweep: Timer | undefined;
 
-  constructor(clock: Clock, registry: Registry, logger: Logger) {
+  constructor(clock: Clock, registry: Registry, logger: Logger, meter?: RejectionMeter) {
+    this.#meter = meter;
     this.#clock = clock;
     this.#registry = registry;
     this.rejections = new RejectionLog(clock);
@@ -94,6 +99,7 @@ export class Traffic {
     const push = { status, path, caller: request.caller?.name };
     for (const { entry, samples } of counted) {
       const { tenant, reason, series, message: detail } = entry;
+      this.#meter?.addRejection(tenant, reason, samples);
       this.#lines.add({ tenant, reason, pushes: 1, samples, ...push, series, detail });
     }
   }

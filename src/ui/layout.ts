@@ -4,7 +4,7 @@ import type { FastifyReply, FastifyRequest } from "fastify";
 import { isRestricted } from "../http/label-policy.ts";
 import { type Html, html } from "./html.ts";
 import { withRelativeLinks } from "./links.ts";
-import { CARDINALITY_PATH, TENANTS_PATH } from "./paths.ts";
+import { CARDINALITY_PATH, TENANTS_PATH, USAGE_PATH } from "./paths.ts";
 import { ACTIVE_PATH } from "./queries/tabs.ts";
 import { RULES_PATH } from "./rules/rules-source.ts";
 import { hasSeveralTenants } from "./visible-tenants.ts";
@@ -35,6 +35,7 @@ export interface PageFrame {
   readonly hasQueries?: boolean;
   readonly hasRules?: boolean;
   readonly hasCardinality?: boolean;
+  readonly hasUsage?: boolean;
 }
 
 export interface Page {
@@ -122,6 +123,7 @@ function navigation(frame: PageFrame, request: FastifyRequest): Html[] {
     [blocksPath, "Blocks", seesAll],
     ["/services", "Services", seesAll],
     [TENANTS_PATH, tenantsText, isTeam],
+    [USAGE_PATH, "Usage", isWholeTeam && frame.hasUsage],
     [CONFIGURATION_PATH, "Configuration", seesAll],
   ];
   return links

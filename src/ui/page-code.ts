@@ -12,3 +12,4 @@ export { rulesHandler } from "./rules/rules-page.ts";
 export { statusHandler } from "./status-page.ts";
 export { storeGatewayHandlers } from "./store-gateway/store-gateway-pages.ts";
 export { tenantsHandler } from "./tenants/tenants-page.ts";
+export { usageHandler } from "./usage/usage-page.ts";

@@ -25,7 +25,7 @@ import {
   registerClusterPages,
   registerQueriesPages,
 } from "./page-routes.ts";
-import { CARDINALITY_PATH, TENANTS_PATH } from "./paths.ts";
+import { CARDINALITY_PATH, TENANTS_PATH, USAGE_PATH } from "./paths.ts";
 import { registerProbes } from "./probe-routes.ts";
 import type { QueriesPagesSource } from "./queries/queries-source.ts";
 import type { RetentionView } from "./retention.ts";
@@ -33,6 +33,7 @@ import { ringPaths } from "./ring/ring-source.ts";
 import { RULES_PATH, type RulesPageSource } from "./rules/rules-source.ts";
 import { servicesPage } from "./services-page.ts";
 import type { SeriesDeletionsSource } from "./tenants/series-deletions.ts";
+import type { UsagePageSource } from "./usage/usage-page.ts";
 import type {
   BuildView,
   HealthSource,
@@ -76,6 +77,7 @@ export interface PagesSources extends ConfigurationSources {
   /** Absent: the tenants page shows no limits. */
   readonly usage?: UsageSource;
   readonly seriesDeletions?: SeriesDeletionsSource;
+  readonly dailyUsage?: UsagePageSource;
   /** The parts of a cluster that this process has. */
   readonly cluster?: ClusterSources;
   /** Absent: this process neither serves nor compacts blocks. */
@@ -104,6 +106,7 @@ export function registerPages(
     hasQueries: sources.queries !== undefined,
     hasRules: sources.rules !== undefined,
     hasCardinality: sources.cardinality !== undefined,
+    hasUsage: sources.dailyUsage !== undefined,
   };
   app.setErrorPage(errorPage(frame));
   registerAssets(app);
@@ -115,7 +118,7 @@ export function registerPages(
   const forms = () => ({ frame, formKey: must(options.formKey, "forms need a key") });
   if (sources.cluster !== undefined) registerClusterPages(app, forms(), sources.cluster);
   if (sources.queries !== undefined) registerQueriesPages(app, frame, sources.queries);
-  const { rules, cardinality } = sources;
+  const { rules, cardinality, dailyUsage } = sources;
   if (rules !== undefined) {
     const handler = onFirstUse((code) => code.rulesHandler(frame, rules));
     app.get(RULES_PATH, TEAM, handler);
@@ -126,6 +129,10 @@ export function registerPages(
   }
   if (sources.blocks !== undefined)
     registerBlocksPages(app, frame, sources.blocks, sources.seriesDeletions);
+  if (dailyUsage !== undefined) {
+    const handler = onFirstUse((code) => code.usageHandler(frame, dailyUsage));
+    app.get(USAGE_PATH, TEAM, handler);
+  }
 
   const { targets = ["all"] } = sources;
   const isAlso = (target: string): boolean => targets.includes("all") || targets.includes(target);

@@ -2,3 +2,4 @@
 export const CARDINALITY_PATH = "/cardinality";
 export const MEMBERLIST_PATH = "/memberlist";
 export const TENANTS_PATH = "/ingester/tenants";
+export const USAGE_PATH = "/usage";

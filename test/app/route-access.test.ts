@@ -21,7 +21,7 @@ const EXPECTED: readonly (readonly [RegExp, Access])[] = [
   [/^\/ready$|^\/prometheus\/$|\/-\/(ready|healthy)$|^\/ui\/|\/status\/buildinfo$/, "public"],
   [/^\/(graph)?$/, "page"],
   [/^\/metrics$/, "monitor"],
-  [/^\/queries(\/statistics)?$|^\/(ruler\/rules|cardinality|ingester\/tenants)$/, "team"],
+  [/^\/queries(\/statistics)?$|^\/(ruler\/rules|cardinality|ingester\/tenants|usage)$/, "team"],
   [/\/status\/(config|flags|runtimeinfo)$/, "operator"],
   [/\/api\/(v1|prom)\/(push|write|receive)$|^\/api\/v1\/upload\//, "write"],
   [/\/otlp\/v1\/metrics$/, "write"],

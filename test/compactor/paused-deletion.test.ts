@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import test from "node:test";
 import { readBucketIndex, writeBucketIndex } from "../../src/blocks/bucket-index-json.ts";
 import type { Compactor } from "../../src/compactor/compactor.ts";
+import { tenantMonthKey } from "../../src/metering/records.ts";
 import { text, ulid } from "../blocks/bucket-fixture.ts";
 import { MemoryLogger } from "../testkit/loggers.ts";
 import { applyAction, writeTenantDeletion } from "../testkit/marks.ts";
@@ -299,6 +300,7 @@ test("objects of other programs are left alone, and reported once", async () => 
   await settle(tenant, 4, compactor);
   const left = await saved(tenant, "");
   left.delete("__mimir_cluster/muninn-clock");
+  assert.ok(left.delete(tenantMonthKey(TENANT, "2026-01")), "its usage stays");
   assert.deepEqual(left, foreign);
   const reports = logger.lines.filter(({ message }) => message.startsWith("unrecognised"));
   assert.deepEqual(

@@ -22,6 +22,7 @@ export const LAYERS: Readonly<Record<string, number>> = {
   query: 3.6,
   rpc: 4,
   usage: 4,
+  metering: 4.1,
   write: 4.2,
   replication: 4.5,
   distributor: 5,

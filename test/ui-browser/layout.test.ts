@@ -12,6 +12,7 @@ import {
 import { NOW_MS } from "../ring/fixture.ts";
 import { fakeHealth, fakeUsage } from "../ui/health-fixture.ts";
 import { fakeQueries } from "../ui/queries-fixture.ts";
+import { fakeDailyUsage } from "../ui/usage-fixture.ts";
 import { type Site, servePages } from "./site.ts";
 
 const PATHS = [
@@ -31,6 +32,8 @@ const PATHS = [
   "/compactor/tenant/team-a/planned_jobs",
   "/ruler/rules",
   "/ruler/rules?tenant=team-a",
+  "/usage",
+  "/usage?tenant=team-a",
 ];
 
 /** Cells with prose or a setting must be read without scrolling sideways; columns of figures may scroll. */
@@ -51,6 +54,7 @@ describe("layout in Chromium", { skip: unlessBrowser }, () => {
         health: fakeHealth(),
         usage: fakeUsage(),
         queries: fakeQueries(),
+        dailyUsage: fakeDailyUsage(),
         userLimits: () => ({
           max_global_series_per_user: 100,
           max_native_histogram_buckets: 160,
@@ -76,7 +80,8 @@ describe("layout in Chromium", { skip: unlessBrowser }, () => {
         `document.querySelector("[data-live-bar] span")?.append(", as of 10:10:10 PM")`,
       );
       if ((await page.evaluate(NAVIGATION_LINES)) !== 1) found.push(`${path}: navigation wraps`);
-      const name = /^\/(ingester|compactor)/.test(path) && `layout${path.replace(/\W/g, "-")}`;
+      const name =
+        /^\/(ingester|compactor|usage)/.test(path) && `layout${path.replace(/\W/g, "-")}`;
       if (name) await keepScreenshot(page, name, true);
       for (const text of await page.evaluate<string[]>(OFF_SCREEN)) found.push(`${path}: ${text}`);
       await page.setViewportSize({ width: 390, height: 800 });

@@ -78,6 +78,8 @@ export type Action =
   | (OnBlock & { readonly kind: "end-upload" })
   /** Deletes the tenant's record of metric usage if it was last written before this time. */
   | { readonly kind: "expire-usage"; readonly beforeMs: number }
+  /** Deletes an object of a month of usage that is no longer kept. */
+  | { readonly kind: "expire-metering"; readonly key: string }
   /** Deletes a closed disk record, unless it has been written since this time. */
   | { readonly kind: "expire-disk-record"; readonly key: string; readonly modifiedMs: number }
   /** For those that are dated in the future (misdated.ts). */

@@ -87,6 +87,11 @@ export class Executor {
       logger.info({ user: tenant, reason: "no-data" }, "expired record of metric usage deleted");
       return true;
     }
+    if (action.kind === "expire-metering") {
+      await bucket.delete(action.key);
+      logger.info({ key: action.key }, "expired record of usage deleted");
+      return true;
+    }
     if (action.kind === "expire-disk-record") {
       const { key, modifiedMs } = action;
       const found = await bucket.attributes(key, signal);

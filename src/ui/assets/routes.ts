@@ -3,6 +3,7 @@
 import type { FastifyInstance } from "fastify";
 import { PUBLIC } from "../../http/access.ts";
 import { CARDINALITY_STYLE } from "../cardinality/style.ts";
+import { USAGE_STYLE } from "../usage/style.ts";
 import { ADDRESS_SCRIPT } from "./address-script.ts";
 import { BLOCKS_SCRIPT } from "./blocks-script.ts";
 import { BLOCKS_STYLE } from "./blocks-style.ts";
@@ -18,7 +19,14 @@ const ASSETS: readonly { readonly name: string; readonly type: string; readonly 
   {
     name: "style.css",
     type: "text/css",
-    text: STYLE + CLUSTER_STYLE + BLOCKS_STYLE + QUERIES_STYLE + RULES_STYLE + CARDINALITY_STYLE,
+    text:
+      STYLE +
+      CLUSTER_STYLE +
+      BLOCKS_STYLE +
+      QUERIES_STYLE +
+      RULES_STYLE +
+      CARDINALITY_STYLE +
+      USAGE_STYLE,
   },
   { name: "scheme.js", type: "text/javascript", text: SCHEME_SCRIPT },
   { name: "address.js", type: "text/javascript", text: ADDRESS_SCRIPT },
