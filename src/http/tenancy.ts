@@ -11,7 +11,7 @@ export const THANOS_TENANT_HEADER = "thanos-tenant";
 /** In a credential, and in the header of a read. */
 export const ALL_TENANTS = "*";
 /** Names the tenant whose ID is a star, as earlier releases stored it. */
-const ESCAPED_STAR = "\\*";
+export const ESCAPED_STAR = "\\*";
 const TENANT_SIZE_MAX_BYTES = 150;
 const ALLOWED = /^[A-Za-z0-9!\-_.*'()]+$/;
 const NOT_ALLOWED = /[^A-Za-z0-9!\-_.*'()]/u;

@@ -4,6 +4,7 @@ import { OpError } from "../../base/errors.ts";
 import { endedWith } from "../../http/disconnect.ts";
 import { answerFor } from "../../http/errors.ts";
 import { requestParameters } from "../../http/parameters.ts";
+import { ESCAPED_STAR } from "../../http/tenancy.ts";
 import { daysBetween } from "../../metering/calendar.ts";
 import {
   monthsOf,
@@ -80,7 +81,7 @@ export function usageHandler(frame: PageFrame, source: UsagePageSource): PageHan
 }
 
 function heading(request: FastifyRequest, { tenant, start, end }: Partial<Report>): Html {
-  const choice = html`<label>Tenant <input name="tenant" value="${tenant}" placeholder="all"></label>`;
+  const choice = html`<label>Tenant <input name="tenant" value="${tenant && inUrl(tenant)}" placeholder="all"></label>`;
   return html`<h1>Usage${tenant && ` of ${tenant}`}</h1>
 <form class="find" method="get">${hasSeveralTenants(request) ? choice : undefined}
 <label>From <input type="date" name="start" value="${start}"></label>
@@ -93,13 +94,18 @@ function view({ tenant, start, end, days }: Report): Html {
     return html`<section>Nothing is recorded for these days. Samples are counted once their blocks are in the bucket, within about three hours.</section>`;
   }
   const link = (text: string, more: Record<string, string>): Html => {
-    const query = new URLSearchParams({ ...(tenant && { tenant }), start, end, ...more });
+    const query = new URLSearchParams({
+      ...(tenant && { tenant: inUrl(tenant) }),
+      start,
+      end,
+      ...more,
+    });
     return html`<a href="?${query.toString()}">${text}</a>`;
   };
   const whose = (name: string): Html | undefined =>
     tenant !== undefined
       ? undefined
-      : html`<td class="name">${name === "" ? html`<span class="soft">unknown</span>` : link(name, { tenant: name })}</td>`;
+      : html`<td class="name">${name === "" ? html`<span class="soft">unknown</span>` : link(name, { tenant: inUrl(name) })}</td>`;
   const tenantHead = tenant === undefined ? html`<th>Tenant</th>` : undefined;
   const byDay = Map.groupBy(days, ({ day }) => day);
   const newest = days.toSorted((a, b) => b.day.localeCompare(a.day));
@@ -126,6 +132,10 @@ function view({ tenant, start, end, days }: Report): Html {
 Download as ${link("CSV", { format: "csv" })} or ${link("JSON", { format: "json" })}.</p>
 <div class="grid graphs">${GRAPHS.map((graph) => usageGraph(graph, daysBetween(start, end), byDay))}</div>
 ${months}${rejections}${daily}`;
+}
+
+function inUrl(tenant: string): string {
+  return tenant === "*" ? ESCAPED_STAR : tenant;
 }
 
 function table<Row>(
