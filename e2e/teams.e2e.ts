@@ -155,7 +155,7 @@ describe("teams on one cluster", () => {
     const flags = [...FLAGS, `-auth.credentials-file=${file}`];
     cluster = stack.use(await Cluster.launch({ all: 3, flags }));
     const balancer = loadBalancer(cluster.nodes.map(({ place }) => place.httpPort));
-    stack.defer(() => void balancer.close().closeAllConnections());
+    stack.defer(() => balancer.close().closeAllConnections());
     await once(balancer, "listening");
     url = `http://127.0.0.1:${(balancer.address() as AddressInfo).port}`;
     await settled();

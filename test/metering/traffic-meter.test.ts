@@ -68,7 +68,9 @@ test("tenants share a query across them, a rule's owner pays for it, and then th
     ["a 1 50", "b 1 50", "c 1 100"],
   );
   let requests = 0;
-  bucket.before = () => void requests++;
+  bucket.before = () => {
+    requests++;
+  };
   await clock.advance(60 * MINUTE_MS);
   await meter.stop();
   assert.equal(requests, 0);
