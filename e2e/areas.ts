@@ -94,7 +94,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
   },
   pages: {
     paths: ["src/ui/", "src/status/", "src/http/", "src/metering/", "test/ui/", "test/ui-browser/"],
-    tests: `explore explore-stale operator-pages teams ui-browser/cardinality ui-browser/layout ui-browser/pages
+    tests: `explore explore-stale explore-typing operator-pages teams ui-browser/cardinality ui-browser/layout ui-browser/pages
       ui-browser/foreign-host ui-browser/queries ui-browser/rules`,
   },
   cluster: {

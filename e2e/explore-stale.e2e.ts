@@ -133,11 +133,11 @@ describe("Explore after a change", { skip: unlessBrowser }, () => {
     await page.getByRole("textbox", { name: "Query", exact: true }).press("Escape");
     await page.route("**/api/v1/query", () => {});
     await page.clock.fastForward(61_000);
-    assert.equal(await page.locator("#run").textContent(), "Cancel");
+    assert.equal(await page.locator("#cancel").isEnabled(), true);
     await page.keyboard.press("Escape");
-    assert.equal(await page.locator("#run").textContent(), "Run");
+    assert.equal(await page.locator("#cancel").isEnabled(), false);
     await page.clock.fastForward(61_000);
-    assert.equal(await page.locator("#run").textContent(), "Cancel");
+    assert.equal(await page.locator("#cancel").isEnabled(), true);
   });
 
   test("a slow tenant does not show the previous one's metric names", async () => {

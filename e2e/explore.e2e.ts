@@ -110,18 +110,23 @@ describe("Explore in Chromium", { skip: unlessBrowser }, () => {
     );
   }
 
+  /** The time of the counters' samples, so that a slow machine sees the same values. */
+  const whilePushed = (): string =>
+    `start=${new Date(nowMs - RANGE_MS).toISOString()}&end=${new Date(nowMs).toISOString()}`;
+
   test("type a query with completion, run it, see lines and table", () =>
-    visit("?tenant=team-a", async (page) => {
+    visit(`?tenant=team-a&${whilePushed()}`, async (page) => {
       await page.getByRole("button", { name: "http_requests_total" }).waitFor();
       await keepScreenshot(page, "explore-start");
       await page.keyboard.type("sum by (inst");
       await page.getByRole("option", { name: "instance" }).waitFor();
       await keepScreenshot(page, "explore-completion");
+      await page.keyboard.press("ArrowDown");
       await page.keyboard.press("Enter");
       await page.keyboard.press("ArrowRight");
       await page.keyboard.type(" (rate(http_req");
       await page.getByRole("option", { name: "http_requests_total" }).waitFor();
-      await page.keyboard.press("Enter");
+      await page.keyboard.press("Tab");
       await page.keyboard.type("[1m]");
       await page.keyboard.press("Enter");
       await page.getByRole("button", { name: /instance="node-2"/ }).waitFor();
@@ -138,9 +143,9 @@ describe("Explore in Chromium", { skip: unlessBrowser }, () => {
       await page.getByRole("tab", { name: "Table" }).click();
       await page.getByRole("button", { name: "Value" }).click();
       assert.deepEqual(await page.locator("tbody td").allTextContents(), [
-        ...["node-2", "2.9999999999999996"],
-        ...["node-1", "1.9999999999999998"],
-        ...["node-0", "0.9999999999999999"],
+        ...["node-2", "3"],
+        ...["node-1", "2"],
+        ...["node-0", "1"],
       ]);
       await keepScreenshot(page, "explore-table");
     }));
@@ -181,7 +186,7 @@ describe("Explore in Chromium", { skip: unlessBrowser }, () => {
 
   test("several queries share a graph, and one that fails does not hide the others", () =>
     visit(
-      `?tenant=team-a&query=rate(http_requests_total[1m])&start=${new Date(nowMs - RANGE_MS).toISOString()}&end=${new Date(nowMs).toISOString()}`,
+      `?tenant=team-a&query=rate(http_requests_total[1m])&${whilePushed()}`,
       async (page) => {
         await page.getByRole("button", { name: /instance="node-2"/ }).waitFor();
         for (const query of ["sum(rate(http_requests_total[1m]))", "rate(up)"]) {
@@ -205,10 +210,10 @@ describe("Explore in Chromium", { skip: unlessBrowser }, () => {
         await page.reload();
         await page.getByRole("heading", { name: /^B: sum/ }).waitFor();
         assert.deepEqual(await page.locator("tbody td.number").allTextContents(), [
-          "0.9999999999999999",
-          "1.9999999999999998",
-          "2.9999999999999996",
-          "5.999999999999999",
+          "1",
+          "2",
+          "3",
+          "6",
         ]);
         assert.equal(await page.locator(".message").count(), 0);
       },
@@ -386,7 +391,7 @@ describe("Explore in Chromium", { skip: unlessBrowser }, () => {
   test("nothing stands in the way of keyboards, screen readers and weak eyes", async () => {
     for (const colorScheme of ["light", "dark"] as const) {
       for (const view of ["graph", "table", "plan", "timing"]) {
-        const search = `?tenant=team-a&view=${view}&query=sum by (job) (rate(http_requests_total[5m]))`;
+        const search = `?tenant=team-a&view=${view}&${whilePushed()}&query=sum by (job) (rate(http_requests_total[5m]))`;
         await visit(
           search,
           async (page) => {

@@ -99,7 +99,9 @@ describe("the operator's pages behind a proxy", { skip: unlessBrowser }, () => {
   }
 
   test("Explore finds the tenants and runs a query", () =>
-    visit("/?query=count(http_requests_total)&view=table", async (page) => {
+    visit("/?view=table", async (page) => {
+      await page.keyboard.insertText("count(http_requests_total)");
+      await page.keyboard.press("Enter");
       await page.getByRole("cell", { name: "100", exact: true }).waitFor();
       assert.equal(await page.getByLabel("Tenant").inputValue(), "team-a");
     }));

@@ -49,6 +49,7 @@ export const pagesModule = module(
     const options = {
       ...httpOptions(config),
       build: BUILD,
+      traceUrl: config.server.traceUrl,
       isSharding: config.queryFrontend.parallelizeShardableQueries,
       rulerFeatures: () => {
         const isOn = config.ruler.enabled && parts.rulers?.exist !== false;

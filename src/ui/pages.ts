@@ -48,6 +48,8 @@ export interface PagesOptions {
   readonly prometheusPrefix: string;
   readonly multitenancyEnabled: boolean;
   readonly build: BuildView;
+  /** Where exemplars link to; absent or empty: nowhere. */
+  readonly traceUrl?: string;
   /** Whether queries are calculated in shards; absent: no. */
   readonly isSharding?: boolean;
   /** Absent: none. */

@@ -45,6 +45,7 @@ function sampleOf({ kind, yaml, default: value }: Option): { text: string; means
 }
 
 function textOf(yaml: string): string {
+  if (yaml === "explore.trace_url") return "http://other/{trace_id}";
   if (yaml.endsWith("_url")) return "http://other";
   if (yaml.endsWith("encryption_context")) return '{"team":"other"}';
   return yaml.includes("prefix") && !yaml.includes("storage") ? "/other" : "other";

@@ -46,6 +46,7 @@ import { TEST_EVALUATIONS_MAX, TEST_TIMES_MAX } from "../../src/ruler/unit-test/
 import { SAMPLES_MAX as TEST_SAMPLES_MAX } from "../../src/ruler/unit-test/test-storage.ts";
 import { META_MAX_BYTES } from "../../src/tsdb/block/block-meta-json.ts";
 import { REBUILT_BYTES_MAX } from "../../src/tsdb/block/offset-tables.ts";
+import { GRAPH_CAP, TABLE_CAP } from "../../src/ui/explore/client/results.ts";
 import { PARTS_MAX, VALUE_DEPTH_MAX } from "../../src/wire/otlp/attributes.ts";
 import { DEPTH_MAX as JSON_DEPTH_MAX } from "../../src/wire/otlp/json.ts";
 import { ITEM_BYTES_MAX } from "../../src/wire/otlp/request.ts";
@@ -187,6 +188,11 @@ const READS: readonly Row[] = [
     "422",
   ),
   configured("Exemplars of a response", "limits.max_fetched_exemplars_per_query", "422"),
+  fixed(
+    "Series of a query in Explore: graph limit; table limit",
+    `${count(GRAPH_CAP.seriesMax)}; ${count(TABLE_CAP.seriesMax)}`,
+    "The rest is left out, with a warning",
+  ),
   configured("Time of a query", "querier.timeout", "503"),
   configured("Tenants of a request", "tenant_federation.max_tenants", "400"),
   fixed(

@@ -166,6 +166,13 @@ export const serverOptions = {
     ...prefix,
     doc: "Path under which the Prometheus API is served.",
   }),
+  traceUrl: text({
+    yaml: "explore.trace_url",
+    default: "",
+    matches: /^$|^https?:\/\/[^/\s{@]+\/\S*\{trace_id\}\S*$/,
+    say: "is not the address of a trace (write it like https://jaeger.example.com/trace/{trace_id}, without a password)",
+    doc: "Address that an exemplar in Explore links to, with `{trace_id}` in place of the trace's ID. Everyone who may open Explore sees it. Empty: no link.",
+  }),
   gracefulShutdownTimeoutMs: duration({
     yaml: "server.graceful_shutdown_timeout",
     default: "30s",

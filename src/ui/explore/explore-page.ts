@@ -9,6 +9,8 @@ export interface ExplorePageData extends ConnectHelpData {
   readonly tenantPaths: readonly string[];
   /** Offered besides those. */
   readonly ownTenants: readonly string[];
+  /** The address of a trace, with `{trace_id}`. Absent or empty: exemplars have no link. */
+  readonly traceUrl?: string;
 }
 
 const RANGES: readonly (readonly [value: string, text: string])[] = [
@@ -38,6 +40,9 @@ const REFRESH: readonly (readonly [value: string, text: string])[] = [
   ["5m", "Every 5 minutes"],
 ];
 
+/** Without it, a browser waits for six digits of the year. */
+const TIME_MAX = "9999-12-31T23:59:59";
+
 const VIEWS = [
   ["graph", "Graph"],
   ["table", "Table"],
@@ -49,25 +54,26 @@ export function explorePage(data: ExplorePageData): Html {
   const { pathPrefix, prometheusPrefix, multitenancyEnabled, tenantPaths, ownTenants } = data;
   return html`<h1 class="unseen">Explore</h1>
 <noscript><section class="notice">This page needs JavaScript. The other pages work without it.</section></noscript>
-<form id="explore" class="card" data-root="${pathPrefix}/" data-api="${prometheusPrefix}" data-tenants="${tenantPaths.join(" ")}" data-own-tenants="${ownTenants.join(" ")}"${multitenancyEnabled ? html` data-first-tenant="${EXAMPLE_TENANT}"` : undefined}>
-<div class="ask"><div id="query-rows"></div><button type="button" id="run" class="primary">Run</button></div>
-<ul id="metric-help" aria-label="Metric help"></ul>
+<form id="explore" class="card" novalidate data-trace-url="${data.traceUrl}" data-root="${pathPrefix}/" data-api="${prometheusPrefix}" data-tenants="${tenantPaths.join(" ")}" data-own-tenants="${ownTenants.join(" ")}"${multitenancyEnabled ? html` data-first-tenant="${EXAMPLE_TENANT}"` : undefined}>
+<div class="ask"><div id="query-rows"></div><button id="run" class="primary">Run</button><button type="button" id="cancel" disabled>Cancel</button></div>
 <div class="fields">
 <label${multitenancyEnabled ? undefined : html` hidden`}>Tenant <input id="tenant" list="tenants" autocomplete="off" spellcheck="false" placeholder="name"></label><datalist id="tenants"></datalist>
 <span class="joined"><label for="range">Time</label><button type="button" id="earlier" aria-label="Earlier" title="Earlier">‹</button><select id="range">${options(RANGES)}</select><button type="button" id="later" aria-label="Later" title="Later">›</button><button type="button" id="wider" title="Double the time range">Zoom out</button></span>
-<span id="between" class="joined" hidden><label>From <input id="start" type="datetime-local" step="1"></label><label>to <input id="end" type="datetime-local" step="1"></label></span>
+<span id="between" class="joined" hidden><label>From <input id="start" type="datetime-local" step="1" max="${TIME_MAX}"></label><label>to <input id="end" type="datetime-local" step="1" max="${TIME_MAX}"></label></span>
 <label>Step <input id="step" size="8" autocomplete="off" placeholder="auto"></label>
 <label>Refresh <select id="refresh">${options(REFRESH)}</select></label>
 <button type="button" id="add-query">Add query</button>
 <button type="button" popovertarget="queries">History</button>
 <button type="button" id="format">Format</button>
 </div>
+<ul id="metric-help" aria-label="Metric help"></ul>
 <div id="queries" popover></div>
 </form>
+<div id="messages" role="status"></div>
 <section id="result" hidden>
 <div class="tabs"><div role="tablist" aria-label="Result">${VIEWS.map(([id, title]) => html`<button type="button" role="tab" id="tab-${id}" aria-controls="panel-${id}">${title}</button>`)}</div>
+<label><input id="exemplars" type="checkbox" checked> Exemplars</label>
 <details id="statistics" hidden><summary aria-live="polite"></summary><table></table></details></div>
-<div id="messages" role="status"></div>
 ${VIEWS.map(([id]) => html`<div role="tabpanel" id="panel-${id}" aria-labelledby="tab-${id}" hidden></div>`)}
 </section>
 <section id="names" hidden><h2>Begin with one of your metrics</h2><div id="name-groups"></div></section>

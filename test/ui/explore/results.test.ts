@@ -1,8 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { markersOf, traceLink } from "../../../src/ui/explore/client/exemplars.ts";
 import { drawable, graphData, lonePoints } from "../../../src/ui/explore/client/graph-data.ts";
 import { pickLabels, seriesText, sortLabels } from "../../../src/ui/explore/client/labels.ts";
-import { formatValue, parseValue } from "../../../src/ui/explore/client/numbers.ts";
+import { formatValue, parseValue, roundedText } from "../../../src/ui/explore/client/numbers.ts";
+import { capped, withLastStep } from "../../../src/ui/explore/client/results.ts";
 import { statisticsRows, summaryText } from "../../../src/ui/explore/client/statistics.ts";
 import { sortedRows, tableData } from "../../../src/ui/explore/client/table-rows.ts";
 import { tenantNames } from "../../../src/ui/explore/client/tenants.ts";
@@ -126,4 +128,56 @@ test("tenants are found in the JSON of each page that names them", () => {
   assert.deepEqual(tenantNames({ tenants: ["a", { tenant: "b" }] }), ["a", "b"]);
   assert.deepEqual(tenantNames({ stats: [{ userID: "c" }] }), ["c"]);
   assert.deepEqual(tenantNames({}), []);
+});
+
+test("rounding removes noise, and keeps counters and timestamps whole", () => {
+  const noisy = ["0.19999999999999998", "-2.9999999999999996", "1.0000000000000002e-07"];
+  assert.deepEqual(noisy.map(roundedText), ["0.2", "-3", "1e-7"]);
+  const kept = ["9007199254740991", "1799415735.123", "1234567890123.5", "NaN", "+Inf", "1e+21"];
+  assert.deepEqual(kept.map(roundedText), kept);
+});
+
+test("the last step joins its series, and the cap holds for both responses together", () => {
+  const answer = (timeS: number, ...pods: string[]) => {
+    const result = pods.map((pod) => ({ metric: { pod }, values: [[timeS, "1"] as const] }));
+    return { data: { resultType: "matrix" as const, result }, warnings: ["late"] };
+  };
+  const both = withLastStep(answer(60, "a", "b"), answer(70, "b", "c"));
+  assert.deepEqual(both.warnings, ["late"]);
+  assert.equal(capped(both, { name: "cap", seriesMax: 3 }).isCut, false);
+  const { data, isCut, warnings = [] } = capped(both, { name: "cap", seriesMax: 2 });
+  assert.deepEqual(data.result, [
+    { metric: { pod: "a" }, values: [[60, "1"]] },
+    {
+      metric: { pod: "b" },
+      values: [
+        [60, "1"],
+        [70, "1"],
+      ],
+    },
+  ]);
+  assert.ok(isCut);
+  assert.match(warnings.join(), /more than 2 series, which is Explore's cap.*late/);
+});
+
+test("an exemplar belongs to its query's line that agrees with its series", () => {
+  const of = (job: string) => ({
+    seriesLabels: { __name__: "wait_bucket", job, le: "1" },
+    exemplars: [{ labels: {}, value: job, timestamp: 1 }],
+  });
+  const markers = markersOf({ ofQuery: new Map([[1, [of("api"), of("db")]]]), notes: [] }, [
+    { at: 0, metric: {}, colour: "red" },
+    { at: 1, metric: { job: "api", added: "x" }, colour: "blue" },
+  ]);
+  assert.deepEqual(
+    markers.map(({ value, colour }) => [value, colour]),
+    [["api", "blue"]],
+  );
+});
+
+test("a trace link needs a pattern and an ID, which stays one value", () => {
+  const pattern = "https://traces/?id={trace_id}";
+  assert.equal(traceLink(pattern, { traceID: "$&#" }), "https://traces/?id=%24%26%23");
+  assert.equal(traceLink(pattern, { span_id: "1" }), undefined);
+  assert.equal(traceLink("", { trace_id: "1" }), undefined);
 });

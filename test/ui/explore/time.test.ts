@@ -12,6 +12,8 @@ import {
 import {
   between,
   movedRange,
+  pointIndex,
+  pointTimes,
   queryWindow,
   type TimeRange,
   widenedRange,
@@ -36,19 +38,25 @@ test("durations are read and written as in PromQL", async () => {
   );
 });
 
-test("a fine step ends with the newest sample, a long one on a multiple of itself", () => {
+test("every step ends with the newest sample, and a long one stands on multiples of itself", () => {
   const hour = queryWindow(LAST_HOUR, undefined, NOW_MS);
   assert.deepEqual(hour, { startMs: NOW_MS - HOUR_MS, endMs: NOW_MS, stepMs: 10_000 });
-  const { startMs, endMs, stepMs } = queryWindow(LAST_HOUR, 300_000, NOW_MS);
-  assert.deepEqual([startMs % stepMs, endMs], [0, Date.UTC(2026, 11, 20, 1, 0)]);
+  const long = queryWindow(LAST_HOUR, 300_000, NOW_MS);
+  const times = pointTimes(long);
+  assert.deepEqual(times.slice(-2), [Date.UTC(2026, 11, 20, 1, 0) / 1000, NOW_MS / 1000]);
+  assert.deepEqual(
+    times.map((timeS) => pointIndex(long, timeS)),
+    [...times.keys()],
+  );
+  assert.deepEqual(queryWindow(LAST_HOUR, 300_000, NOW_MS, true), { ...hour, stepMs: 300_000 });
 });
 
 test("no range has more points than a graph can show, or than the server allows", async () => {
   await fc.assert(
     fc.property(fc.integer({ min: 1000, max: 20 * 365 * 86_400_000 }), (lengthMs) => {
-      const { startMs, endMs, stepMs } = queryWindow({ kind: "last", lengthMs }, undefined, NOW_MS);
-      const points = (endMs - startMs) / stepMs;
-      assert.ok(Number.isInteger(points) && points <= 501, `${points}`);
+      const times = pointTimes(queryWindow({ kind: "last", lengthMs }, undefined, NOW_MS));
+      assert.ok(times.length <= 502, `${times.length}`);
+      assert.equal(times.at(-1), NOW_MS / 1000);
     }),
   );
 });
@@ -61,9 +69,19 @@ test("ranges move by half of themselves, and grow around their middle", () => {
     movedRange(range, -1, NOW_MS),
     between(start - HOUR_MS / 2, start + HOUR_MS / 2),
   );
-  assert.deepEqual(widenedRange(range), between(start - HOUR_MS / 2, start + 1.5 * HOUR_MS));
-  assert.deepEqual(widenedRange(LAST_HOUR), { kind: "last", lengthMs: 2 * HOUR_MS });
+  assert.deepEqual(
+    widenedRange(range, NOW_MS),
+    between(start - HOUR_MS / 2, start + 1.5 * HOUR_MS),
+  );
+  assert.deepEqual(widenedRange(LAST_HOUR, NOW_MS), { kind: "last", lengthMs: 2 * HOUR_MS });
   assert.deepEqual(between(start, start), between(start, start + 1000), "never empty");
+});
+
+test("no range moves or grows into the future", () => {
+  const recent = between(NOW_MS - HOUR_MS - 60_000, NOW_MS - 60_000);
+  assert.deepEqual(movedRange(recent, 1, NOW_MS), LAST_HOUR);
+  assert.deepEqual(movedRange(LAST_HOUR, 1, NOW_MS), LAST_HOUR);
+  assert.deepEqual(widenedRange(recent, NOW_MS), { kind: "last", lengthMs: 2 * HOUR_MS });
 });
 
 const wholeSeconds = fc.integer({ min: 0, max: 4e9 }).map((seconds) => seconds * 1000);
@@ -78,6 +96,7 @@ const states: fc.Arbitrary<PageState> = fc.record(
     ),
     stepMs: fc.option(fc.integer({ min: 1, max: 1e9 }), { nil: undefined }),
     refreshMs: fc.nat({ max: 1e6 }),
+    showsExemplars: fc.boolean(),
   },
   { noNullPrototype: true },
 );

@@ -1,5 +1,6 @@
 /** Answers of the Prometheus API, as far as the page reads them. */
 import type { Labels } from "./labels.ts";
+import type { Statistics } from "./statistics.ts";
 
 export type Sample = readonly [timeS: number, value: string];
 
@@ -31,7 +32,7 @@ export type QueryResult =
   | { readonly resultType: "matrix"; readonly result: readonly MatrixSeries[] }
   | { readonly resultType: "scalar" | "string"; readonly result: Sample };
 
-export type QueryAnswer = QueryResult & { readonly stats?: unknown };
+export type QueryAnswer = QueryResult & { readonly stats?: Statistics };
 
 export interface Notes {
   readonly warnings?: readonly string[];
@@ -40,4 +41,21 @@ export interface Notes {
 
 export interface Answered<Data> extends Notes {
   readonly data: Data;
+}
+
+export interface Result extends Answered<QueryAnswer> {
+  /** There are more series than the page asks for. */
+  readonly isCut: boolean;
+}
+
+export interface SeriesExemplars {
+  readonly seriesLabels: Labels;
+  readonly exemplars: readonly Exemplar[];
+}
+
+export interface Exemplar {
+  readonly labels: Labels;
+  readonly value: string;
+  /** Seconds. */
+  readonly timestamp: number;
 }

@@ -1,13 +1,11 @@
 /** The Prometheus API of this server, as one tenant. */
-import type { Answered, QueryAnswer } from "./answers.ts";
+import type { Answered, QueryAnswer, Result, SeriesExemplars } from "./answers.ts";
+import { capped, GRAPH_CAP, isTruncation, TABLE_CAP, withLastStep } from "./results.ts";
 import type { Statistics } from "./statistics.ts";
-import type { QueryWindow } from "./time-range.ts";
+import { endsBetweenSteps, type QueryWindow } from "./time-range.ts";
 
-/** More series than this would bring a browser to its knees; the server says so in a warning. */
-const GRAPH_SERIES_MAX = 2000;
-const TABLE_SERIES_MAX = 20_000;
-/** The server's warning, which says nothing if the series are not wanted. */
-const TRUNCATED = "results truncated due to limit";
+/** Names and values offered at most: a tenant may have millions. */
+const OFFERED_MAX = 10_000;
 
 export interface Metadata {
   readonly type: string;
@@ -29,28 +27,52 @@ export class ApiClient {
   /** "/prometheus" */
   readonly path: string;
   readonly tenant: string;
-  readonly headers: Readonly<Record<string, string>>;
 
   constructor(path: string, tenant: string) {
     this.path = path;
     this.tenant = tenant;
-    this.headers = tenant === "" ? {} : { "X-Scope-OrgID": tenant };
   }
 
-  queryAt(query: string, timeMs: number, signal: AbortSignal): Promise<Answered<QueryAnswer>> {
+  async queryAt(query: string, timeMs: number, signal: AbortSignal): Promise<Result> {
     const time = String(timeMs / 1000);
-    const limit = String(TABLE_SERIES_MAX);
-    return this.#post("query", { query, time, limit, stats: "all" }, signal);
+    const limit = String(TABLE_CAP.seriesMax);
+    const parameters = { query, time, limit, stats: "all" };
+    return capped(await this.#post("query", parameters, signal), TABLE_CAP);
   }
 
-  queryRange(
+  /** With a point at the window's end, also if that is between two steps. */
+  async queryRange(query: string, window: QueryWindow, signal: AbortSignal): Promise<Result> {
+    const limit = String(GRAPH_CAP.seriesMax);
+    const ask = (part: QueryWindow): Promise<Answered<QueryAnswer>> =>
+      this.#post("query_range", { query, ...rangeParameters(part), limit, stats: "all" }, signal);
+    const { endMs } = window;
+    // A longer step would let align_queries_with_step move the last point.
+    const [steps, last] = await Promise.all([
+      ask(window),
+      endsBetweenSteps(window) ? ask({ startMs: endMs, endMs, stepMs: 1 }) : undefined,
+    ]);
+    return capped(last === undefined ? steps : withLastStep(steps, last), GRAPH_CAP);
+  }
+
+  exemplars(
     query: string,
-    window: QueryWindow,
+    { startMs, endMs }: QueryWindow,
     signal: AbortSignal,
-  ): Promise<Answered<QueryAnswer>> {
-    const limit = String(GRAPH_SERIES_MAX);
-    const parameters = { query, ...rangeParameters(window), limit, stats: "all" };
-    return this.#post("query_range", parameters, signal);
+  ): Promise<Answered<readonly SeriesExemplars[]>> {
+    const parameters = { query, start: String(startMs / 1000), end: String(endMs / 1000) };
+    return this.#post("query_exemplars", parameters, signal);
+  }
+
+  /** A request of the editor. Its selector is marked, because typing a metric's name is no use of it. */
+  async completions(address: string, signal: AbortSignal | null): Promise<Response> {
+    const url = new URL(address);
+    url.searchParams.set("limit", String(OFFERED_MAX));
+    const selector = url.searchParams.get("match[]");
+    if (selector !== null) {
+      const [, name = "", matchers = ""] = /^([^{]*)(?:\{(.*)\})?$/s.exec(selector) ?? [];
+      url.searchParams.set("match[]", `${name}{__ignore_usage__="",${matchers}}`);
+    }
+    return await fetch(url, { headers: this.#headers(), signal });
   }
 
   /** What the range query costs without the results cache. */
@@ -75,7 +97,7 @@ export class ApiClient {
     });
     return {
       data: data.stats ?? {},
-      warnings: warnings.filter((text) => text !== TRUNCATED),
+      warnings: warnings.filter((text) => !isTruncation(text)),
       infos,
     };
   }
@@ -115,6 +137,15 @@ export class ApiClient {
     return data;
   }
 
+  /** The server judges the tenant's name, if a header can carry it there. */
+  #headers(): Record<string, string> {
+    const [character] = /[^ -~]/u.exec(this.tenant) ?? [];
+    if (character === undefined) return this.tenant === "" ? {} : { "X-Scope-OrgID": this.tenant };
+    throw new Error(
+      `The tenant "${this.tenant}" contains ${JSON.stringify(character)}. Allowed are a to z, A to Z, digits and !-_.*'()`,
+    );
+  }
+
   #post<Data>(
     path: string,
     parameters: Readonly<Record<string, string>>,
@@ -128,7 +159,7 @@ export class ApiClient {
     init: RequestInit,
     more: Readonly<Record<string, string>> = {},
   ): Promise<Answered<Data>> {
-    const headers = { ...this.headers, ...more };
+    const headers = { ...this.#headers(), ...more };
     const answer = await fetch(`${this.path}/api/v1/${path}`, { ...init, headers }).catch(
       (error: unknown) => {
         if (init.signal?.aborted === true) throw error;

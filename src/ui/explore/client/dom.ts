@@ -33,6 +33,36 @@ export function button(text: string, onClick: (event: MouseEvent) => void): HTML
   return made;
 }
 
+/** Like `replaceChildren`, but a child that stays is not moved, and so keeps its focus and scroll position. */
+export function setChildren(parent: Element, children: readonly Element[]): void {
+  const staying = new Set(children);
+  for (const child of Array.from(parent.children)) if (!staying.has(child)) child.remove();
+  let next = parent.firstElementChild;
+  for (const child of children) {
+    if (child === next) next = child.nextElementSibling;
+    else parent.insertBefore(child, next);
+  }
+}
+
+/** Makes `<details>` that are as the user left them when they are drawn again. */
+export class Disclosures {
+  readonly #chosen = new Map<string, boolean>();
+
+  /** `content` is made when it first opens. */
+  details(key: string, summary: HTMLElement, content: () => Node, isOpen = false): HTMLElement {
+    const details = element("details", {}, summary);
+    const fill = (): void => {
+      if (details.open && details.childElementCount === 1) details.append(content());
+    };
+    details.open = this.#chosen.get(key) ?? isOpen;
+    fill();
+    // The toggle event comes later, perhaps after the next drawing.
+    summary.addEventListener("click", () => this.#chosen.set(key, !details.open));
+    details.addEventListener("toggle", fill);
+    return details;
+  }
+}
+
 /** In place of an empty result. */
 export function nothingFound(): HTMLElement {
   return element("p", {

@@ -9,6 +9,7 @@ import {
   closeBracketsKeymap,
   closeCompletion,
   completionKeymap,
+  moveCompletionSelection,
   selectedCompletion,
 } from "@codemirror/autocomplete";
 import {
@@ -32,9 +33,6 @@ import type { ApiClient } from "./api-client.ts";
 import { EDITOR_THEME, HIGHLIGHTING } from "./editor-style.ts";
 import type { ErrorPosition } from "./error-position.ts";
 import { lintingExtremes, NEWER_HIGHLIGHTS, withOurFunctions } from "./language.ts";
-
-/** Names and values offered at most: a tenant may have millions. */
-const OFFERED_MAX = 10_000;
 
 export interface EditorEvents {
   readonly onRun: () => void;
@@ -62,15 +60,21 @@ export class QueryEditor {
           autocompletion({
             override: [
               async (context) => {
+                // After a closing bracket, the library offers what belongs inside it.
+                if (context.matchBefore(/[)\]}]/) !== null) return null;
                 const found = await this.#promql.getComplete().promQL(context);
                 // The list would open over another box, and nothing would close it.
-                return this.#view.hasFocus ? withOurFunctions(found) : null;
+                if (found === null || !this.#view.hasFocus) return null;
+                // The library leaves room for a closing bracket also where there is none.
+                return withOurFunctions({ ...found, to: Math.max(found.to ?? 0, context.pos) });
               },
             ],
             defaultKeymap: false,
             icons: false,
             maxRenderedOptions: 100,
-            // What is seen is taken at once: Enter would run half a query instead.
+            // Enter takes the selected entry, so only the user selects one.
+            selectOnOpen: false,
+            // What was selected is taken at once: Enter would run half a query instead.
             interactionDelay: 0,
           }),
           this.#promql.asExtension(),
@@ -108,16 +112,12 @@ export class QueryEditor {
   }
 
   /** Names and values come from there. */
-  completeFrom({ path, headers }: ApiClient): void {
+  completeFrom(client: ApiClient): void {
     this.#promql.setComplete({
       remote: {
-        url: path,
-        requestHeaders: new Headers(headers),
-        fetchFn: (input, init) => {
-          const address = input as string;
-          const mark = address.includes("?") ? "&" : "?";
-          return fetch(`${address}${mark}limit=${OFFERED_MAX}`, init);
-        },
+        url: client.path,
+        httpMethod: "GET",
+        fetchFn: (address, init) => client.completions(address as string, init?.signal ?? null),
       },
     });
   }
@@ -133,7 +133,7 @@ export class QueryEditor {
   }
 }
 
-/** Enter runs the query, unless it completes a word that is not complete yet. Tab leaves the box if it has nothing to complete. */
+/** Enter runs the query, unless the user has selected a completion. */
 function ownKeys(onRun: () => void, onEscape: () => void): KeyBinding[] {
   const run = (view: EditorView): boolean => {
     closeCompletion(view);
@@ -143,15 +143,11 @@ function ownKeys(onRun: () => void, onEscape: () => void): KeyBinding[] {
   return [
     {
       key: "Enter",
-      run: (view) => {
-        const chosen = selectedCompletion(view.state);
-        if (chosen !== null && !endsWith(view, chosen.label) && acceptCompletion(view)) return true;
-        return run(view);
-      },
+      run: (view) => acceptCompletion(view) || run(view),
       shift: insertNewlineAndIndent,
     },
     { key: "Mod-Enter", run },
-    { key: "Tab", run: acceptCompletion },
+    { key: "Tab", run: completeWord },
     {
       key: "Escape",
       run: (view) => {
@@ -163,9 +159,12 @@ function ownKeys(onRun: () => void, onEscape: () => void): KeyBinding[] {
   ];
 }
 
-function endsWith({ state }: EditorView, label: string): boolean {
-  const { head } = state.selection.main;
-  return state.sliceDoc(Math.max(0, head - label.length), head) === label;
+/** Takes the selected completion, or the first for a word that was begun. Otherwise Tab leaves the box. */
+function completeWord(view: EditorView): boolean {
+  const { state } = view;
+  const isBegun = state.wordAt(state.selection.main.head) !== null;
+  if (isBegun && selectedCompletion(state) === null) moveCompletionSelection(true)(view);
+  return acceptCompletion(view);
 }
 
 const markError = StateEffect.define<ErrorPosition | undefined>();

@@ -9,6 +9,7 @@ import { showMessages } from "./messages.ts";
 import { MetricHelp } from "./metric-help.ts";
 import { namedQueries, type PageState, searchOfState, stateOfSearch } from "./page-state.ts";
 import { prepareQueriesMenu } from "./queries-menu.ts";
+import { readsWindow } from "./query-parts.ts";
 import { QueryRows } from "./query-rows.ts";
 import { type Outcome, ResultView } from "./result-view.ts";
 import { knownTenants } from "./tenants.ts";
@@ -26,20 +27,25 @@ const LOOK_AGAIN_MS = 5_000;
 
 export class Explorer {
   readonly #form = part("explore", HTMLFormElement);
-  readonly #runButton = part("run", HTMLButtonElement);
+  readonly #cancelButton = part("cancel", HTMLButtonElement);
   readonly #rows = new QueryRows({
     onRun: () => this.#change({}),
     onEscape: () => this.#giveUp(),
   });
   readonly #help = new MetricHelp();
-  readonly #controls = new Controls((chosen) => this.#change(chosen));
+  readonly #controls = new Controls(() => this.#change({}));
   readonly #firstSteps = new FirstSteps((query) => this.#choose(query));
   readonly #result = new ResultView({
     onView: (view) => this.#change({ view }),
     onZoom: (startMs, endMs) => this.#change({ range: between(startMs, endMs) }),
+    traceUrl: this.#form.dataset["traceUrl"] ?? "",
   });
   #state = stateOfSearch(window.location.search);
   #client = new ApiClient("", "");
+  /** Settles when a tenant was chosen for an address that names none. */
+  #tenantChoice: Promise<void> | undefined;
+  /** What the messages are about. */
+  #outcomes: readonly Outcome[] = [];
   #running: AbortController | undefined;
   /** The result on the page is that of the current state. */
   #isAnswered = false;
@@ -47,16 +53,19 @@ export class Explorer {
   /** The time of the next run came while nobody looked at the page. */
   #isDue = false;
 
-  async start(): Promise<void> {
-    // Enter in a field has changed that field, which is enough.
-    this.#form.addEventListener("submit", (event) => event.preventDefault());
-    this.#runButton.addEventListener("click", () => {
-      if (this.#form.ariaBusy === "true") this.#giveUp();
-      else this.#change({});
+  start(): void {
+    // Run, or Enter in a field.
+    this.#form.addEventListener("submit", (event) => {
+      event.preventDefault();
+      this.#change({});
+    });
+    this.#cancelButton.addEventListener("click", () => {
+      this.#rows.current.focus();
+      this.#giveUp();
     });
     this.#onClick("earlier", (range) => movedRange(range, -1, Date.now()));
     this.#onClick("later", (range) => movedRange(range, 1, Date.now()));
-    this.#onClick("wider", widenedRange);
+    this.#onClick("wider", (range) => widenedRange(range, Date.now()));
     part("format", HTMLButtonElement).addEventListener("click", () => void this.#format());
     prepareQueriesMenu((query) => this.#choose(query));
     window.addEventListener("popstate", () => this.#show(stateOfSearch(window.location.search)));
@@ -64,7 +73,7 @@ export class Explorer {
       if (this.#isDue && !document.hidden) void this.#run();
     });
     this.#rows.current.focus();
-    await this.#chooseTenant();
+    this.#tenantChoice = this.#chooseTenant();
     this.#show(this.#state);
   }
 
@@ -80,22 +89,23 @@ export class Explorer {
     );
   }
 
-  /** That of the address; else that of the last visit, the first one that the server knows, or the one of our advice. */
+  /**
+   * That of the address; else that of the last visit, the first one that the server knows, or the one of our advice.
+   * A link's query could be meant for any tenant, so none of several is chosen for it.
+   */
   async #chooseTenant(): Promise<void> {
     const { firstTenant, tenants = "", ownTenants = "" } = this.#form.dataset;
     if (firstTenant === undefined) return;
+    const isLink = namedQueries(this.#state.queries).length > 0;
     const words = (text: string): string[] => text.split(" ").filter((word) => word !== "");
     const listed = await knownTenants(words(tenants).map((path) => this.#urlOf(path)));
-    const known = [...words(ownTenants), ...listed];
+    const known = [...new Set([...words(ownTenants), ...listed])];
     this.#controls.offerTenants(known);
+    if (stateOfSearch(window.location.search).tenant !== "" || (isLink && known.length > 1)) return;
     const kept = keptTenant();
-    const tenant =
-      stateOfSearch(window.location.search).tenant ||
-      (known.includes(kept) ? kept : known[0]) ||
-      firstTenant;
-    if (tenant === this.#state.tenant) return;
+    const tenant = (known.includes(kept) ? kept : known[0]) ?? firstTenant;
+    this.#controls.replaceTenant(this.#state.tenant, tenant);
     this.#state = { ...this.#state, tenant };
-    this.#controls.show(this.#state);
   }
 
   #choose(query: string): void {
@@ -103,11 +113,25 @@ export class Explorer {
     this.#change({});
   }
 
-  /** What is in the query boxes counts from now on, also if nothing else has changed. */
+  /** What is in the query boxes and fields counts from now on, also if nothing else has changed. */
   #change(changes: Partial<PageState>): void {
-    const state = { ...this.#state, queries: this.#rows.queries, ...changes };
-    const search = searchOfState(state);
-    if (search !== window.location.search) window.history.pushState(null, "", search);
+    let state: PageState;
+    try {
+      const chosen = this.#controls.chosen(changes.range);
+      state = { ...this.#state, ...chosen, queries: this.#rows.queries, ...changes };
+    } catch (error) {
+      this.#cancel();
+      this.#showError(error);
+      return;
+    }
+    const [before, search] = [searchOfState(this.#state), searchOfState(state)];
+    // Leaving a field for Run asks the same twice.
+    if (search === before && this.#form.ariaBusy === "true") return;
+    if (search !== before) {
+      // Back needs the tenant that was chosen for the address.
+      window.history.replaceState(null, "", before);
+      window.history.pushState(null, "", search);
+    }
     this.#show(state);
   }
 
@@ -129,14 +153,17 @@ export class Explorer {
     const isQuery = namedQueries(queries).length > 0;
     let againMs = isQuery ? this.#refreshMs : LOOK_AGAIN_MS;
     this.#result.show(isQuery);
+    if (!isQuery) this.#showMessages([]);
     try {
+      if (this.#state.tenant === "") await this.#tenantChoice;
+      running.signal.throwIfAborted();
       this.#connect();
       void this.#help.show(this.#client, queries);
       if (isQuery) await this.#ask(running.signal);
       else if (await this.#firstSteps.show(this.#client, running.signal)) againMs = 0;
     } catch (error) {
       if (running.signal.aborted) return;
-      this.#showError({ text: "", at: 0, prefix: "", error });
+      this.#showError(error);
     }
     this.#showBusy(false);
     this.#runAgainIn(againMs);
@@ -150,6 +177,9 @@ export class Explorer {
   /** As the tenant of the state. */
   #connect(): void {
     const { tenant } = this.#state;
+    if (tenant === "" && this.#form.dataset["firstTenant"] !== undefined) {
+      throw new Error("Enter a tenant.");
+    }
     const path = this.#urlOf(this.#form.dataset["api"] ?? "");
     if (this.#client.path === path && this.#client.tenant === tenant) return;
     this.#firstSteps.hide();
@@ -159,17 +189,17 @@ export class Explorer {
   }
 
   async #ask(signal: AbortSignal): Promise<void> {
-    const { view, range, stepMs, tenant } = this.#state;
+    const { view, range, stepMs, tenant, showsExemplars } = this.#state;
     const queries = namedQueries(this.#state.queries);
     this.#firstSteps.hide();
     this.#showBusy(true);
     const nowMs = Date.now();
-    const window = queryWindow(range, stepMs, nowMs);
+    const window = queryWindow(range, stepMs, nowMs, this.#state.queries.some(readsWindow));
     const { endMs: timeMs } = boundsOf(range, nowMs);
     this.#controls.showStep(window.stepMs);
     const outcomes = await this.#result.ask(
       this.#client,
-      { queries, view, window, timeMs },
+      { queries, view, window, timeMs, showsExemplars },
       signal,
     );
     this.#isAnswered = true;
@@ -190,21 +220,23 @@ export class Explorer {
         // The box may have been edited meanwhile, or have moved up.
         if (editor.query === query.text) editor.query = formatted;
       } catch (error) {
-        return this.#showError({ ...query, error });
+        const others = this.#outcomes.filter(({ at }) => at !== query.at);
+        this.#showMessages([...others, { ...query, error }].sort((a, b) => a.at - b.at));
       }
     }
     this.#rows.current.focus();
   }
 
-  #showError(outcome: Outcome): void {
+  /** In place of all results. */
+  #showError(error: unknown): void {
     this.#isAnswered = false;
     this.#firstSteps.hide();
     this.#result.clear();
-    this.#result.show(true);
-    this.#showMessages([outcome]);
+    this.#showMessages([{ text: "", at: 0, prefix: "", error }]);
   }
 
   #showMessages(outcomes: readonly Outcome[]): void {
+    this.#outcomes = outcomes;
     showMessages(part("messages", HTMLElement), this.#rows.editors, outcomes, (message) =>
       // Only the table can show a range of samples or a text.
       this.#state.view !== "table" && message.includes("for range query")
@@ -218,7 +250,7 @@ export class Explorer {
     if (this.#form.ariaBusy !== "true") return;
     this.#cancel();
     if (this.#isAnswered) this.#runAgainIn(this.#refreshMs);
-    else this.#showError({ text: "", at: 0, prefix: "", error: "Cancelled." });
+    else this.#showError("Cancelled.");
   }
 
   #cancel(): void {
@@ -230,7 +262,7 @@ export class Explorer {
 
   #showBusy(isBusy: boolean): void {
     this.#form.ariaBusy = String(isBusy);
-    this.#runButton.textContent = isBusy ? "Cancel" : "Run";
+    this.#cancelButton.disabled = !isBusy;
   }
 
   /** 0: never. */
@@ -239,8 +271,10 @@ export class Explorer {
     this.#nextRun = window.setTimeout(async () => {
       this.#isDue = document.hidden;
       if (this.#isDue) return;
+      const due = this.#running;
       if (namedQueries(this.#state.queries).length === 0) await this.#chooseTenant();
-      await this.#run();
+      // The user may have run something meanwhile.
+      if (due === this.#running) await this.#run();
     }, delayMs);
   }
 }

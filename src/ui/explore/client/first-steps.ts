@@ -1,7 +1,7 @@
 /** What a person sees before the first query: how to send metrics, or, once there are some, names to begin with. */
 import { formatCount } from "../../format.ts";
 import type { ApiClient } from "./api-client.ts";
-import { button, element, part } from "./dom.ts";
+import { button, Disclosures, element, part } from "./dom.ts";
 import { seriesText } from "./labels.ts";
 import { type NameGroup, nameGroups } from "./name-groups.ts";
 
@@ -14,6 +14,7 @@ const OPEN_NAMES_MAX = 60;
 export class FirstSteps {
   readonly #connect = part("connect", HTMLElement);
   readonly #names = part("names", HTMLElement);
+  readonly #disclosures = new Disclosures();
   readonly #onChoose: (query: string) => void;
 
   constructor(onChoose: (query: string) => void) {
@@ -45,12 +46,10 @@ export class FirstSteps {
     part("name-groups", HTMLElement).replaceChildren(...entries, isCut ? more("p") : "");
   }
 
-  /** Its buttons are made when it first opens. */
   #group({ prefix, names }: NameGroup, isOpen: boolean): HTMLElement {
     const count = element("span", { className: "soft" }, formatCount(names.length));
     const summary = element("summary", {}, prefix === "" ? "others " : `${prefix}* `, count);
-    const details = element("details", {}, summary);
-    const fill = (): void => {
+    const list = (): HTMLElement => {
       const entries = names.slice(0, GROUP_NAMES_MAX).map((name) =>
         element(
           "li",
@@ -59,11 +58,9 @@ export class FirstSteps {
         ),
       );
       const rest = names.length > GROUP_NAMES_MAX ? more("li") : "";
-      details.append(element("ul", { className: "names" }, ...entries, rest));
+      return element("ul", { className: "names" }, ...entries, rest);
     };
-    details.addEventListener("toggle", fill, { once: true });
-    details.open = isOpen;
-    return details;
+    return this.#disclosures.details(prefix, summary, list, isOpen);
   }
 }
 

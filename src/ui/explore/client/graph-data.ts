@@ -1,7 +1,7 @@
 /** Series of a range query as columns over one time axis, which is what the graph is drawn from. */
 import type { MatrixSeries } from "./answers.ts";
 import { parseValue } from "./numbers.ts";
-import type { QueryWindow } from "./time-range.ts";
+import { pointIndex, pointTimes, type QueryWindow } from "./time-range.ts";
 
 export interface GraphData {
   /** Seconds. */
@@ -11,13 +11,12 @@ export interface GraphData {
 }
 
 export function graphData(series: readonly MatrixSeries[], window: QueryWindow): GraphData {
-  const { startMs, endMs, stepMs } = window;
-  const length = Math.floor((endMs - startMs) / stepMs) + 1;
-  const times = Array.from({ length }, (_, index) => (startMs + index * stepMs) / 1000);
+  const times = pointTimes(window);
+  const { length } = times;
   const values = series.map(({ values: samples = [] }) => {
     const column = new Array<number | null>(length).fill(null);
     for (const [timeS, text] of samples) {
-      const index = Math.round((timeS * 1000 - startMs) / stepMs);
+      const index = pointIndex(window, timeS);
       if (index >= 0 && index < length) column[index] = parseValue(text);
     }
     return column;

@@ -2,7 +2,9 @@
 import { formatCount } from "../../format.ts";
 import type { MatrixSeries } from "./answers.ts";
 import { onColoursChanged, seriesColour } from "./colours.ts";
-import { button, element, nothingFound } from "./dom.ts";
+import { button, element, nothingFound, setChildren } from "./dom.ts";
+import { ExemplarMarkers } from "./exemplar-markers.ts";
+import { type DrawnSeries, type FoundExemplars, markersOf, NO_EXEMPLARS } from "./exemplars.ts";
 import { Graph } from "./graph.ts";
 import { type GraphData, graphData } from "./graph-data.ts";
 import { HeatMap } from "./heat-map.ts";
@@ -10,17 +12,20 @@ import { pickLabels, seriesText, sortLabels } from "./labels.ts";
 import { Legend } from "./legend.ts";
 import type { NamedQuery } from "./page-state.ts";
 import type { Line } from "./pointed-value.ts";
+import { seriesCountText } from "./statistics.ts";
 import type { QueryWindow } from "./time-range.ts";
 
 const DRAWN_AT_FIRST = 100;
 
 export interface QuerySeries extends NamedQuery {
   readonly series: readonly MatrixSeries[];
+  readonly isCut: boolean;
 }
 
 interface Shown {
   /** Stays the same while the queries do. */
   readonly key: string;
+  readonly tenant: string;
   /** Those with floats. */
   readonly floats: readonly QuerySeries[];
   readonly histograms: readonly QuerySeries[];
@@ -31,32 +36,44 @@ export class GraphView {
   readonly #place: HTMLElement;
   readonly #canvas = element("div", { className: "canvas" });
   readonly #note = element("p", { className: "soft" });
+  readonly #exemplarNote = element("p", { className: "soft", hidden: true });
+  readonly #markers: ExemplarMarkers;
   readonly #graph: Graph;
   readonly #legend: Legend;
   readonly #heatMap: HeatMap;
   #shown: Shown | undefined;
+  #exemplars = NO_EXEMPLARS;
   /** Of each query. */
   #drawnMax = DRAWN_AT_FIRST;
   /** Texts of series, so that they stay hidden when the graph refreshes itself. */
   #hidden: ReadonlySet<string> = new Set();
 
-  constructor(place: HTMLElement, onZoom: (startMs: number, endMs: number) => void) {
+  constructor(
+    place: HTMLElement,
+    onZoom: (startMs: number, endMs: number) => void,
+    traceUrl: string,
+  ) {
     this.#place = place;
+    this.#markers = new ExemplarMarkers(this.#canvas, traceUrl);
     this.#graph = new Graph(this.#canvas, {
       onZoom,
       onPoint: (index) => this.#legend.showValuesAt(index),
+      onDraw: (plot) => this.#markers.follow(plot),
     });
-    this.#heatMap = new HeatMap(onZoom);
+    this.#heatMap = new HeatMap(onZoom, traceUrl);
     this.#legend = new Legend((hidden) => {
       this.#hidden = hidden;
       this.#graph.setShown(this.#lines().map(({ isShown }) => isShown));
+      this.showExemplars(this.#exemplars);
     });
     this.#canvas.setAttribute("role", "img");
     onColoursChanged(() => this.#draw());
   }
 
-  show(queries: readonly QuerySeries[], window: QueryWindow): void {
+  show(tenant: string, queries: readonly QuerySeries[], window: QueryWindow): void {
     const key = queries.map(({ prefix, text }) => prefix + text).join("; ");
+    // Those of a refreshed graph stay until the new ones have come.
+    if (this.#shown?.key !== key || this.#shown.tenant !== tenant) this.#exemplars = NO_EXEMPLARS;
     if (this.#shown?.key !== key) {
       this.#hidden = new Set();
       this.#drawnMax = Math.ceil(DRAWN_AT_FIRST / queries.length);
@@ -69,8 +86,21 @@ export class GraphView {
       ...query,
       series: query.series.filter((one) => one.histograms !== undefined),
     }));
-    this.#shown = { key, floats, histograms, window };
+    this.#shown = { key, tenant, floats, histograms, window };
     this.#draw();
+  }
+
+  showExemplars(found: FoundExemplars): void {
+    this.#exemplars = found;
+    this.#markers.show(
+      markersOf(
+        found,
+        this.#lines().filter(({ isShown }) => isShown),
+      ),
+    );
+    this.#heatMap.showExemplars(found);
+    this.#exemplarNote.textContent = found.notes.join(" ");
+    this.#exemplarNote.hidden = found.notes.length === 0;
   }
 
   clear(): void {
@@ -83,17 +113,20 @@ export class GraphView {
   #draw(): void {
     if (this.#shown === undefined) return;
     const { floats, window } = this.#shown;
-    const histograms = this.#shown.histograms.flatMap((query) => query.series);
+    const histograms = this.#shown.histograms.flatMap(({ at, series }) =>
+      series.map((one) => ({ ...one, at })),
+    );
     const series = floats.flatMap((query) => query.series.slice(0, this.#drawnMax));
     const parts = [
-      ...(series.length > 0 ? [this.#canvas, this.#note, this.#legend.element] : []),
+      ...(series.length > 0 ? [this.#markers.element, this.#note, this.#legend.element] : []),
       ...(histograms.length > 0 ? [this.#heatMap.element] : []),
     ];
     // In the page before they are drawn: a plot is as wide as its place.
-    if (parts.length === 0) this.#place.replaceChildren(nothingFound());
-    else if (parts.length !== this.#place.childElementCount || !parts.every(isInPage)) {
-      this.#place.replaceChildren(...parts);
-    }
+    setChildren(
+      this.#place,
+      parts.length === 0 ? [nothingFound()] : [...parts, this.#exemplarNote],
+    );
+    this.showExemplars(this.#exemplars);
     if (histograms.length === 0) this.#heatMap.clear();
     else
       this.#heatMap.show(
@@ -113,24 +146,27 @@ export class GraphView {
     this.#sayWhatIsLeftOut(series.length);
   }
 
-  #lines(): Line[] {
+  #lines(): (Line & DrawnSeries)[] {
     const named = (this.#shown?.floats ?? []).flatMap((query) => {
       const names = namesOf(query, this.#drawnMax);
       return query.series.slice(0, this.#drawnMax).map(({ metric }, index) => {
         const text = names[index] as string;
-        return { text, allLabels: seriesText(metric), isShown: !this.#hidden.has(text) };
+        const isShown = !this.#hidden.has(text);
+        return { at: query.at, metric, text, allLabels: seriesText(metric), isShown };
       });
     });
     return named.map((line, index) => ({ ...line, colour: seriesColour(index) }));
   }
 
   #sayWhatIsLeftOut(drawn: number): void {
-    const count = (this.#shown?.floats ?? []).reduce((sum, { series }) => sum + series.length, 0);
+    const { floats = [] } = this.#shown ?? {};
+    const isCut = floats.some((query) => query.isCut);
+    const count = floats.reduce((sum, { series }) => sum + series.length, 0);
     this.#note.hidden = count <= drawn;
     if (this.#note.hidden) return;
     this.#note.replaceChildren(
-      `The first ${formatCount(drawn)} of ${formatCount(count)} series are drawn. topk() and sum by () reduce the number. `,
-      button("Draw all", () => {
+      `The first ${formatCount(drawn)} of ${seriesCountText(count, isCut)} are drawn. topk() and sum by () reduce the number. `,
+      button(isCut ? `Draw ${formatCount(count)}` : "Draw all", () => {
         this.#drawnMax = count;
         this.#draw();
       }),
@@ -145,8 +181,4 @@ function namesOf({ prefix, text, series }: QuerySeries, countMax = Infinity): st
     const labels = pickLabels(metric, differing);
     return prefix + (Object.keys(labels).length === 0 ? text : seriesText(labels));
   });
-}
-
-function isInPage(part: HTMLElement): boolean {
-  return part.isConnected;
 }

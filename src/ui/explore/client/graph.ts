@@ -10,6 +10,7 @@ export interface GraphEvents {
   readonly onZoom: (startMs: number, endMs: number) => void;
   /** Index on the time axis; undefined when nothing is pointed at. */
   readonly onPoint: (index: number | undefined) => void;
+  readonly onDraw: (plot: uPlot) => void;
 }
 
 /** As far from a line as it is still taken to be meant. */
@@ -73,6 +74,7 @@ export class Graph {
       cursor: { ...zoom.cursor, focus: { prox: NEAR_PX }, points: { size: 8, one: true } },
       hooks: {
         ready: [(plot) => plot.over.append(this.#pointed.element)],
+        draw: [this.#events.onDraw],
         setSelect: [zoom.onSelect],
         setSeries: [(_plot, index) => this.#pointed.chooseLine(index === null ? -1 : index - 1)],
         setCursor: [(plot) => this.#point(plot)],

@@ -3,8 +3,10 @@ import uPlot from "uplot";
 import type { MatrixSeries } from "./answers.ts";
 import { seriesColour } from "./colours.ts";
 import { element } from "./dom.ts";
-import { bucketText, type HeatMapData, heatMapData } from "./histograms.ts";
-import { formatValue } from "./numbers.ts";
+import { ExemplarMarkers } from "./exemplar-markers.ts";
+import { type FoundExemplars, markersOf, NO_EXEMPLARS } from "./exemplars.ts";
+import { boundPosition, bucketText, type HeatMapData, heatMapData } from "./histograms.ts";
+import { formatValue, roundedText } from "./numbers.ts";
 import { axisStyle, dragToZoom, plotSize, timeAxis, timeBounds, valueAxisWidth } from "./plot.ts";
 import type { QueryWindow } from "./time-range.ts";
 import { timeText } from "./time-texts.ts";
@@ -13,31 +15,38 @@ import { timeText } from "./time-texts.ts";
 const OPACITY_MIN = 0.12;
 const TICKS_MAX = 10;
 
+/** With the position of its query's box. */
+type Series = MatrixSeries & { readonly at: number };
+
 export class HeatMap {
   readonly #menu = element("select");
   readonly #canvas = element("div", { className: "canvas" });
   readonly #scale = element("span", { className: "heat-scale" });
   readonly #pointed = element("span");
-  readonly element = element(
-    "div",
-    { className: "heat-map" },
-    element("label", {}, "Histogram ", this.#menu),
-    this.#canvas,
-    element("p", { className: "soft" }, this.#scale, this.#pointed),
-  );
+  readonly #markers: ExemplarMarkers;
+  readonly element: HTMLElement;
   readonly #onZoom: (startMs: number, endMs: number) => void;
-  #shown: { readonly series: readonly MatrixSeries[]; readonly window: QueryWindow } | undefined;
+  #shown: { readonly series: readonly Series[]; readonly window: QueryWindow } | undefined;
   #plot: uPlot | undefined;
+  #exemplars = NO_EXEMPLARS;
 
-  constructor(onZoom: (startMs: number, endMs: number) => void) {
+  constructor(onZoom: (startMs: number, endMs: number) => void, traceUrl: string) {
     this.#onZoom = onZoom;
+    this.#markers = new ExemplarMarkers(this.#canvas, traceUrl);
+    this.element = element(
+      "div",
+      { className: "heat-map" },
+      element("label", {}, "Histogram ", this.#menu),
+      this.#markers.element,
+      element("p", { className: "soft" }, this.#scale, this.#pointed),
+    );
     this.#canvas.setAttribute("role", "img");
     this.#menu.addEventListener("change", () => this.#draw());
     new ResizeObserver(() => this.#plot?.setSize(plotSize(this.#canvas))).observe(this.#canvas);
   }
 
   /** The chosen series stays chosen across a refresh. */
-  show(series: readonly MatrixSeries[], texts: readonly string[], window: QueryWindow): void {
+  show(series: readonly Series[], texts: readonly string[], window: QueryWindow): void {
     const before = [...this.#menu.options].map(({ value }) => value);
     if (before.join("\n") !== texts.join("\n")) {
       const chosen = this.#menu.value;
@@ -47,6 +56,13 @@ export class HeatMap {
     }
     this.#shown = { series, window };
     this.#draw();
+  }
+
+  showExemplars(found: FoundExemplars): void {
+    this.#exemplars = found;
+    const chosen = this.#shown?.series[this.#menu.selectedIndex];
+    const drawn = chosen === undefined ? [] : [{ ...chosen, colour: seriesColour(1) }];
+    this.#markers.show(markersOf(found, drawn));
   }
 
   clear(): void {
@@ -65,6 +81,7 @@ export class HeatMap {
     if (data.bounds.length === 0) this.#scale.replaceChildren("All buckets are empty.");
     else this.#scale.replaceChildren("0", ramp, `${formatValue(data.countMax)} per bucket`);
     this.#canvas.ariaLabel = `Heat map of ${this.#menu.value}. The table has the buckets.`;
+    this.showExemplars(this.#exemplars);
     this.#plot?.destroy();
     const columns: uPlot.AlignedData = [[...data.times], data.times.map(() => 0)];
     this.#plot = new uPlot(this.#options(data, window.stepMs / 1000), columns, this.#canvas);
@@ -94,7 +111,10 @@ export class HeatMap {
       series: [{}, { paths: () => null, points: { show: false } }],
       cursor: { ...zoom.cursor, points: { show: false } },
       hooks: {
-        draw: [(plot) => drawCells(plot, data, stepS)],
+        draw: [
+          (plot) => drawCells(plot, data, stepS),
+          (plot) => this.#markers.follow(plot, (value) => boundPosition(bounds, value)),
+        ],
         setSelect: [zoom.onSelect],
         setCursor: [(plot) => this.#point(plot, data)],
       },
@@ -107,7 +127,9 @@ export class HeatMap {
     const cell = cells[idx ?? -1]?.find(({ from, to }) => from <= position && position < to);
     const time = timeText((times[idx ?? 0] ?? 0) * 1000);
     this.#pointed.textContent =
-      cell === undefined ? "" : `${time}: ${cell.bucket[3]} in ${bucketText(cell.bucket)}`;
+      cell === undefined
+        ? ""
+        : `${time}: ${roundedText(cell.bucket[3])} in ${bucketText(cell.bucket)}`;
   }
 }
 
@@ -121,8 +143,9 @@ function drawCells(plot: uPlot, { times, cells }: HeatMapData, stepS: number): v
   ctx.clip();
   ctx.fillStyle = seriesColour(0);
   for (const [index, timeS] of times.entries()) {
-    const left = pixel(timeS - stepS / 2, "x");
-    const width = Math.max(1, pixel(timeS + stepS / 2, "x") - left);
+    // Halfway to its neighbours: the last one may be nearer than a step.
+    const left = pixel((timeS + (times[index - 1] ?? timeS - stepS)) / 2, "x");
+    const width = Math.max(1, pixel((timeS + (times[index + 1] ?? timeS + stepS)) / 2, "x") - left);
     for (const { from, to, share } of cells[index] ?? []) {
       const top = pixel(to, "y");
       ctx.globalAlpha = OPACITY_MIN + (1 - OPACITY_MIN) * share;

@@ -1,10 +1,10 @@
 /** Native histograms as text and as the cells of a heat map. */
 import type { Bucket, HistogramSample, HistogramValue } from "./answers.ts";
-import { formatValue, parseValue } from "./numbers.ts";
-import type { QueryWindow } from "./time-range.ts";
+import { formatValue, parseValue, roundedText } from "./numbers.ts";
+import { pointIndex, pointTimes, type QueryWindow } from "./time-range.ts";
 
 export function histogramText({ count, sum }: HistogramValue): string {
-  return `count ${count}, sum ${sum}`;
+  return `count ${roundedText(count)}, sum ${roundedText(sum)}`;
 }
 
 /** `(0.5, 1]`: a square bracket includes its bound. */
@@ -36,9 +36,7 @@ export interface HeatMapData {
 }
 
 export function heatMapData(samples: readonly HistogramSample[], window: QueryWindow): HeatMapData {
-  const { startMs, endMs, stepMs } = window;
-  const length = Math.floor((endMs - startMs) / stepMs) + 1;
-  const times = Array.from({ length }, (_, index) => (startMs + index * stepMs) / 1000);
+  const times = pointTimes(window);
   const distinct = new Set<number>();
   let countMax = 0;
   for (const [, lower, upper, count] of samples.flatMap(([, { buckets = [] }]) => buckets)) {
@@ -51,7 +49,7 @@ export function heatMapData(samples: readonly HistogramSample[], window: QueryWi
   const positions = new Map(bounds.map((bound, position) => [bound, position]));
   const cells = times.map((): HeatCell[] => []);
   for (const [timeS, { buckets = [] }] of samples) {
-    const column = cells[Math.round((timeS * 1000 - startMs) / stepMs)];
+    const column = cells[pointIndex(window, timeS)];
     for (const bucket of buckets) {
       const from = (positions.get(parseValue(bucket[1])) ?? 0) - Number(isPoint(bucket));
       const to = positions.get(parseValue(bucket[2])) ?? 0;
@@ -60,6 +58,14 @@ export function heatMapData(samples: readonly HistogramSample[], window: QueryWi
     }
   }
   return { times, bounds, cells, countMax };
+}
+
+/** Where a value stands on the axis of `bounds`: between the positions of the two bounds around it. */
+export function boundPosition(bounds: readonly number[], value: number): number {
+  const above = bounds.findIndex((bound) => bound >= value);
+  if (above <= 0) return above === 0 ? 0 : bounds.length;
+  const [lower = 0, upper = 0] = bounds.slice(above - 1);
+  return Number.isFinite(upper - lower) ? above - (upper - value) / (upper - lower) : above - 0.5;
 }
 
 function isPoint([, lower, upper]: Bucket): boolean {

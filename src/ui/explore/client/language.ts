@@ -32,8 +32,8 @@ const EXTREMES = [
   { label: "max_of", info: "Return the larger of two scalars" },
 ].map((entry) => ({ ...entry, detail: "function", type: "function" }));
 
-export function withOurFunctions(result: CompletionResult | null): CompletionResult | null {
-  if (result?.options.some(({ label, type }) => label === "pi" && type === "function") !== true) {
+export function withOurFunctions(result: CompletionResult): CompletionResult {
+  if (!result.options.some(({ label, type }) => label === "pi" && type === "function")) {
     return result;
   }
   const known = result.options.filter(

@@ -54,11 +54,11 @@ export class Legend {
     return { line, button, value };
   }
 
-  /** Undefined: the newest values. */
+  /** Undefined: the values at the end of the range, which a series that ended does not have. */
   showValuesAt(index: number | undefined): void {
     for (const [at, { value: cell }] of this.#entries.entries()) {
       const column = this.#columns[at] ?? [];
-      const value = index === undefined ? column.findLast((one) => one !== null) : column[index];
+      const value = column.at(index ?? -1);
       cell.textContent = typeof value === "number" ? formatValue(value) : "–";
     }
   }

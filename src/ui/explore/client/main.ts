@@ -1,4 +1,4 @@
 /** Where the bundle begins. */
 import { Explorer } from "./explorer.ts";
 
-void new Explorer().start();
+new Explorer().start();

@@ -24,3 +24,13 @@ export function formatValue(value: number, digits = 4): string {
   const [unit, suffix] = UNITS.find(([from]) => size >= from && size >= 10_000) ?? [1, ""];
   return `${Number((value / unit).toPrecision(digits))}${suffix}`;
 }
+
+const DIGITS_SHOWN = 12;
+
+/** A value of the API without the noise of floating point: 0.2 for 0.19999999999999998. Whole parts and thousandths stay. */
+export function roundedText(text: string): string {
+  const [, whole] = /^-?(\d+)\.\d/.exec(text) ?? [];
+  if (whole === undefined) return text;
+  const digits = Math.max(DIGITS_SHOWN, whole.length + 3);
+  return String(Number(Number(text).toPrecision(digits)));
+}

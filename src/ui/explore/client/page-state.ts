@@ -41,6 +41,7 @@ export interface PageState {
   readonly stepMs: number | undefined;
   /** 0: only when asked. */
   readonly refreshMs: number;
+  readonly showsExemplars: boolean;
 }
 
 export const FIRST_STATE: PageState = {
@@ -50,6 +51,7 @@ export const FIRST_STATE: PageState = {
   range: { kind: "last", lengthMs: 3_600_000 },
   stepMs: undefined,
   refreshMs: 0,
+  showsExemplars: true,
 };
 
 /** What the address does not say, or says wrongly, is as at first. */
@@ -64,12 +66,13 @@ export function stateOfSearch(search: string): PageState {
     range: rangeOf(parameters),
     stepMs: duration("step"),
     refreshMs: refreshMs <= REFRESH_MAX_MS ? refreshMs : 0,
+    showsExemplars: parameters.get("exemplars") !== "off",
   };
 }
 
 /** "" or "?…"; only what differs from the first state. */
 export function searchOfState(state: PageState): string {
-  const { queries, tenant, view, range, stepMs, refreshMs } = state;
+  const { queries, tenant, view, range, stepMs, refreshMs, showsExemplars } = state;
   const parameters = new URLSearchParams();
   if (queries.join() !== "") for (const query of queries) parameters.append("query", query);
   if (tenant !== "") parameters.set("tenant", tenant);
@@ -82,6 +85,7 @@ export function searchOfState(state: PageState): string {
   }
   if (stepMs !== undefined) parameters.set("step", formatDuration(stepMs));
   if (refreshMs > 0) parameters.set("refresh", formatDuration(refreshMs));
+  if (!showsExemplars) parameters.set("exemplars", "off");
   return `?${parameters}`;
 }
 

@@ -56,3 +56,8 @@ export function metricNames(query: string): string[] {
   });
   return [...names];
 }
+
+/** Whether its values depend on the range's start or step, so that no point can be requested alone. */
+export function readsWindow(query: string): boolean {
+  return /\b(?:start|range|step)\s*\(/i.test(query);
+}

@@ -1,11 +1,12 @@
 /** The results in one of their views, with what they cost. Each view requests what it shows. */
 
-import type { Answered, Notes, QueryAnswer } from "./answers.ts";
+import type { Notes, QueryAnswer, Result } from "./answers.ts";
 import type { ApiClient } from "./api-client.ts";
-import { element, part } from "./dom.ts";
+import { element, part, setChildren } from "./dom.ts";
+import { fetchExemplars } from "./exemplars.ts";
 import { GraphView } from "./graph-view.ts";
 import type { NamedQuery, View } from "./page-state.ts";
-import { type Statistics, statisticsRows, summaryText } from "./statistics.ts";
+import { statisticsRows, summaryText } from "./statistics.ts";
 import { TableView } from "./table-view.ts";
 import { Tabs } from "./tabs.ts";
 import type { QueryWindow } from "./time-range.ts";
@@ -17,9 +18,12 @@ export interface Question {
   readonly window: QueryWindow;
   /** Of the table: the end of the range, not of its last step. */
   readonly timeMs: number;
+  readonly showsExemplars: boolean;
 }
 
-export interface ResultEvents {
+export interface ResultOptions {
+  /** With `{trace_id}`, or empty. */
+  readonly traceUrl: string;
   readonly onView: (view: View) => void;
   readonly onZoom: (startMs: number, endMs: number) => void;
 }
@@ -31,6 +35,7 @@ export interface Outcome extends NamedQuery, Notes {
 
 interface Loaded extends Outcome {
   readonly data?: QueryAnswer;
+  readonly isCut?: boolean;
   /** What its view shows, if that is not the graph. */
   readonly content?: HTMLElement;
 }
@@ -44,9 +49,9 @@ export class ResultView {
   readonly #tables: TableView[] = [];
   #view: View | undefined;
 
-  constructor({ onView, onZoom }: ResultEvents) {
+  constructor({ onView, onZoom, traceUrl }: ResultOptions) {
     this.#tabs = new Tabs(onView);
-    this.#graph = new GraphView(part("panel-graph", HTMLElement), onZoom);
+    this.#graph = new GraphView(part("panel-graph", HTMLElement), onZoom, traceUrl);
   }
 
   show(isShown: boolean): void {
@@ -83,14 +88,20 @@ export class ResultView {
     const loaded = all.filter(({ error }) => error === undefined);
     if (loaded.length === 0) this.clear();
     else if (view === "graph") {
-      const graphs = loaded.map(({ data, ...query }) => ({
+      const graphs = loaded.map(({ data, isCut = false, ...query }) => ({
         ...query,
+        isCut,
         series: data?.resultType === "matrix" ? data.result : [],
       }));
-      this.#graph.show(graphs, window);
+      this.#graph.show(client.tenant, graphs, window);
+      // The graph does not wait for them.
+      void fetchExemplars(client, question.showsExemplars ? graphs : [], window, signal).then(
+        (found) => signal.aborted || this.#graph.showExemplars(found),
+      );
     } else {
-      part(`panel-${view}`, HTMLElement).replaceChildren(
-        ...loaded.flatMap((one) => this.#sectionOf(one)),
+      setChildren(
+        part(`panel-${view}`, HTMLElement),
+        loaded.flatMap((one) => this.#sectionOf(one)),
       );
     }
     this.#showStatistics(loaded);
@@ -102,21 +113,23 @@ export class ResultView {
       prefix === "" ? [] : [element("h2", {}, prefix, element("code", {}, text))];
     if (data === undefined) return heading.concat(content ?? []);
     const table = (this.#tables[at] ??= new TableView());
-    table.show(data);
+    table.show(text, data);
     return [...heading, table.element];
   }
 
   #showStatistics(loaded: readonly Loaded[]): void {
     const [summary, table] = this.#statistics.children;
-    const all = loaded.flatMap(({ prefix, data }) => {
+    const all = loaded.flatMap(({ prefix, data, isCut }) => {
       if (data === undefined) return [];
       const { resultType, result, stats = {} } = data;
       const count = resultType === "vector" || resultType === "matrix" ? result.length : 1;
-      return [{ prefix, count, statistics: stats as Statistics }];
+      return [{ prefix, count, isCut, statistics: stats }];
     });
     summary?.replaceChildren(
       all
-        .map(({ prefix, count, statistics }) => prefix + summaryText(count, statistics))
+        .map(
+          ({ prefix, count, isCut, statistics }) => prefix + summaryText(count, statistics, isCut),
+        )
         .join("; "),
     );
     table?.replaceChildren(
@@ -140,7 +153,7 @@ async function request(
   query: string,
   { view, window, timeMs }: Question,
   signal: AbortSignal,
-): Promise<Answered<QueryAnswer> | (Notes & { readonly content: HTMLElement })> {
+): Promise<Result | (Notes & { readonly content: HTMLElement })> {
   switch (view) {
     case "graph":
       return await client.queryRange(query, window, signal);

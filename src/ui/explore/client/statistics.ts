@@ -29,12 +29,28 @@ interface FetchedPart {
 
 export type Row = readonly [what: string, value: string];
 
+/** Of a result from two requests: the samples that both read, and otherwise the figures of the first. */
+export function withSamplesOf(first: Statistics = {}, second: Statistics = {}): Statistics {
+  const more = second.samples?.totalQueryableSamples ?? 0;
+  if (more === 0) return first;
+  const totalQueryableSamples = (first.samples?.totalQueryableSamples ?? 0) + more;
+  return { ...first, samples: { ...first.samples, totalQueryableSamples } };
+}
+
+export function seriesCountText(count: number, isCut: boolean): string {
+  return `${isCut ? "more than " : ""}${formatCount(count)} series`;
+}
+
 /** One line: "3 series, 1,234 samples read, 12 ms". */
-export function summaryText(seriesCount: number, { samples, timings }: Statistics): string {
-  const parts = [`${formatCount(seriesCount)} series`];
+export function summaryText(
+  seriesCount: number,
+  { samples, timings }: Statistics,
+  isCut = false,
+): string {
+  const parts = [seriesCountText(seriesCount, isCut)];
   const { totalQueryableSamples } = samples ?? {};
   if (totalQueryableSamples !== undefined) {
-    parts.push(`${formatCount(totalQueryableSamples)} samples read`);
+    parts.push(`${formatNumberOf(totalQueryableSamples, "sample", "samples")} read`);
   }
   if (timings?.execTotalTime !== undefined) parts.push(milliseconds(timings.execTotalTime));
   return parts.join(" · ");
@@ -57,7 +73,7 @@ export function statisticsRows({ samples, timings, storage, ...frontend }: Stati
     row("From ingesters", ingesters, fetchedText),
     row("From blocks", blocksRead, (part) =>
       [
-        `${formatNumberOf(part.count ?? 0, "block", "blocks")}`,
+        formatNumberOf(part.count ?? 0, "block", "blocks"),
         ...(part.resolutions ?? []),
         fetchedText(part),
       ].join(", "),

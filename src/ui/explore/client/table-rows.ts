@@ -2,7 +2,7 @@
 import type { HistogramValue, QueryResult, Sample } from "./answers.ts";
 import { histogramText } from "./histograms.ts";
 import { type Labels, sortLabels } from "./labels.ts";
-import { parseValue } from "./numbers.ts";
+import { parseValue, roundedText } from "./numbers.ts";
 
 export interface TableData {
   /** Of all rows. */
@@ -14,8 +14,10 @@ export interface TableData {
 
 export interface TableRow {
   readonly labels: Labels;
-  /** As the server wrote it; several lines for a range of samples. */
+  /** Several lines for a range of samples. */
   readonly value: string;
+  /** A single number as the server wrote it. */
+  readonly exact?: string;
   /** Of an instant vector; `value` then has its count and sum. */
   readonly histogram?: HistogramValue;
 }
@@ -40,19 +42,26 @@ function rowsOf(answer: QueryResult): TableRow[] {
     case "vector":
       return answer.result.map(({ metric, value, histogram }) =>
         histogram === undefined
-          ? { labels: metric, value: value?.[1] ?? "" }
+          ? numberRow(metric, value?.[1] ?? "")
           : { labels: metric, value: histogramText(histogram[1]), histogram: histogram[1] },
       );
     case "matrix":
       return answer.result.map(({ metric, values = [], histograms = [] }) => {
         const texts = histograms.map(([timeS, one]): Sample => [timeS, histogramText(one)]);
-        const samples = [...values, ...texts].sort(([left], [right]) => left - right);
+        const floats = values.map(([timeS, text]): Sample => [timeS, roundedText(text)]);
+        const samples = [...floats, ...texts].sort(([left], [right]) => left - right);
         return { labels: metric, value: samplesText(samples) };
       });
     case "scalar":
+      return [numberRow({}, answer.result[1])];
     case "string":
       return [{ labels: {}, value: answer.result[1] }];
   }
+}
+
+function numberRow(labels: Labels, exact: string): TableRow {
+  const value = roundedText(exact);
+  return { labels, value, ...(value !== exact && { exact }) };
 }
 
 function samplesText(samples: readonly Sample[]): string {
@@ -79,8 +88,8 @@ export function sortedRows(
   return [...rows].sort((left, right) => sign * compare(left, right));
 }
 
-function sortValue({ histogram, value }: TableRow): string {
-  return histogram?.count ?? value;
+function sortValue({ histogram, exact, value }: TableRow): string {
+  return histogram?.count ?? exact ?? value;
 }
 
 /** "node-2" before "node-10". */

@@ -1,9 +1,10 @@
 /** The result as a table, in the order of the server until a heading is clicked. */
 import { formatCount } from "../../format.ts";
-import type { QueryResult } from "./answers.ts";
-import { button, element, nothingFound } from "./dom.ts";
+import type { Bucket, QueryResult } from "./answers.ts";
+import { button, Disclosures, element, nothingFound, setChildren } from "./dom.ts";
 import { bucketText } from "./histograms.ts";
 import { seriesText } from "./labels.ts";
+import { roundedText } from "./numbers.ts";
 import {
   sortedRows,
   type TableData,
@@ -16,16 +17,29 @@ const ROWS_AT_ONCE = 200;
 
 export class TableView {
   readonly element = element("div");
+  readonly #scroll = element("div", { className: "scroll" });
+  #query = "";
+  #disclosures = new Disclosures();
   #data: TableData | undefined;
   #order: TableOrder | undefined;
   #rowsMax = ROWS_AT_ONCE;
 
-  show(answer: QueryResult): void {
+  constructor() {
+    // A part that scrolls must be reachable by keyboard.
+    Object.assign(this.#scroll, { tabIndex: 0, role: "group", ariaLabel: "Result" });
+  }
+
+  /** What the user has opened stays open as long as the query is the same. */
+  show(query: string, answer: QueryResult): void {
+    if (query !== this.#query) {
+      this.#query = query;
+      this.#rowsMax = ROWS_AT_ONCE;
+      this.#disclosures = new Disclosures();
+    }
     this.#data = tableData(answer);
     const { columns } = this.#data;
     const { label } = this.#order ?? {};
     if (label !== undefined && !columns.includes(label)) this.#order = undefined;
-    this.#rowsMax = ROWS_AT_ONCE;
     this.#draw();
   }
 
@@ -45,7 +59,7 @@ export class TableView {
         "tr",
         {},
         ...columns.map((label) => element("td", { textContent: row.labels[label] ?? "" })),
-        element("td", { className: "number" }, cellContent(row)),
+        this.#valueCell(row),
       ),
     );
     const table = element(
@@ -54,12 +68,8 @@ export class TableView {
       element("thead", {}, element("tr", {}, ...headings, this.#heading("Value", undefined))),
       element("tbody", {}, ...lines),
     );
-    const scroll = element("div", { className: "scroll" }, table);
-    // A part that scrolls must be reachable by keyboard.
-    scroll.tabIndex = 0;
-    scroll.role = "group";
-    scroll.ariaLabel = "Result";
-    this.element.replaceChildren(
+    this.#scroll.replaceChildren(table);
+    setChildren(this.element, [
       ...(Object.keys(common).length === 0
         ? []
         : [
@@ -70,9 +80,21 @@ export class TableView {
               element("code", { textContent: seriesText(common) }),
             ),
           ]),
-      scroll,
+      this.#scroll,
       ...(rows.length > shown.length ? [this.#more(shown.length, rows.length)] : []),
-    );
+    ]);
+  }
+
+  /** A histogram opens to its buckets. */
+  #valueCell({ labels, value, exact, histogram }: TableRow): HTMLElement {
+    const { buckets = [] } = histogram ?? {};
+    const content =
+      buckets.length === 0
+        ? value
+        : this.#disclosures.details(seriesText(labels), element("summary", {}, value), () =>
+            bucketList(buckets),
+          );
+    return element("td", { className: "number", ...(exact && { title: exact }) }, content);
   }
 
   #heading(text: string, label: string | undefined): HTMLTableCellElement {
@@ -104,21 +126,13 @@ export class TableView {
   }
 }
 
-/** A histogram opens to its buckets, which are rendered only then. */
-function cellContent({ value, histogram }: TableRow): Node | string {
-  const { buckets = [] } = histogram ?? {};
-  if (buckets.length === 0) return value;
-  const details = element("details", {}, element("summary", { textContent: value }));
-  const render = (): void => {
-    const list = element("dl", { className: "buckets" });
-    const countMax = buckets.reduce((max, bucket) => Math.max(max, Math.abs(Number(bucket[3]))), 0);
-    for (const bucket of buckets) {
-      const count = element("dd", { textContent: bucket[3] });
-      count.style.backgroundSize = `${(100 * Math.abs(Number(bucket[3]))) / countMax}% 100%`;
-      list.append(element("dt", { textContent: bucketText(bucket) }), count);
-    }
-    details.append(list);
-  };
-  details.addEventListener("toggle", render, { once: true });
-  return details;
+function bucketList(buckets: readonly Bucket[]): HTMLElement {
+  const list = element("dl", { className: "buckets" });
+  const countMax = buckets.reduce((max, bucket) => Math.max(max, Math.abs(Number(bucket[3]))), 0);
+  for (const bucket of buckets) {
+    const count = element("dd", { textContent: roundedText(bucket[3]) });
+    count.style.backgroundSize = `${(100 * Math.abs(Number(bucket[3]))) / countMax}% 100%`;
+    list.append(element("dt", { textContent: bucketText(bucket) }), count);
+  }
+  return list;
 }

@@ -5,6 +5,7 @@ export type TimeRange =
 
 export interface QueryWindow {
   readonly startMs: number;
+  /** It has a point of its own if it falls between two steps. */
   readonly endMs: number;
   readonly stepMs: number;
 }
@@ -17,26 +18,41 @@ const STEPS_S = [
 const POINTS_WANTED = 500;
 const RANGE_MIN_MS = 1000;
 
-/** From this step on caches count for more than the newest sample. */
+/** From this step on, the results cache is worth a second request for the end. */
 const ALIGNED_FROM_MS = 60_000;
 
 /**
- * With long steps start and end are multiples of the step: a graph that refreshes itself keeps its points, and caches have
- * them. `stepMs`: undefined for one that fits the range.
+ * Long steps are multiples of themselves: a graph that refreshes itself keeps its points, and caches have them.
+ * `stepMs`: undefined for one that fits the range. `isWhole`: the steps lead to the end, so that one request is enough.
  */
 export function queryWindow(
   range: TimeRange,
   stepMs: number | undefined,
   nowMs: number,
+  isWhole = false,
 ): QueryWindow {
   const { startMs, endMs } = boundsOf(range, nowMs);
   const step = stepMs ?? fittingStepMs(endMs - startMs);
-  if (step < ALIGNED_FROM_MS) {
-    const steps = Math.floor((endMs - startMs) / step);
-    return { startMs: endMs - steps * step, endMs, stepMs: step };
-  }
-  const align = (timeMs: number): number => Math.floor(timeMs / step) * step;
-  return { startMs: align(startMs), endMs: align(endMs), stepMs: step };
+  const firstMs =
+    isWhole || step < ALIGNED_FROM_MS
+      ? endMs - Math.floor((endMs - startMs) / step) * step
+      : Math.floor(startMs / step) * step;
+  return { startMs: firstMs, endMs, stepMs: step };
+}
+
+export function endsBetweenSteps({ startMs, endMs, stepMs }: QueryWindow): boolean {
+  return (endMs - startMs) % stepMs !== 0;
+}
+
+/** The times of the window's points, in seconds. */
+export function pointTimes({ startMs, endMs, stepMs }: QueryWindow): number[] {
+  const length = Math.ceil((endMs - startMs) / stepMs) + 1;
+  return Array.from({ length }, (_, index) => Math.min(startMs + index * stepMs, endMs) / 1000);
+}
+
+/** The position of a point among `pointTimes`. */
+export function pointIndex({ startMs, stepMs }: QueryWindow, timeS: number): number {
+  return Math.ceil((Math.round(timeS * 1000) - startMs) / stepMs);
 }
 
 export function boundsOf(range: TimeRange, nowMs: number): { startMs: number; endMs: number } {
@@ -54,14 +70,19 @@ function fittingStepMs(lengthMs: number): number {
 export function movedRange(range: TimeRange, direction: -1 | 1, nowMs: number): TimeRange {
   const { startMs, endMs } = boundsOf(range, nowMs);
   const byMs = (direction * (endMs - startMs)) / 2;
-  return between(startMs + byMs, endMs + byMs);
+  return untilNow(startMs + byMs, endMs + byMs, nowMs);
 }
 
-/** Twice as long around the same middle; what reaches to now still does. */
-export function widenedRange(range: TimeRange): TimeRange {
-  if (range.kind === "last") return { kind: "last", lengthMs: range.lengthMs * 2 };
-  const quarter = (range.endMs - range.startMs) / 2;
-  return between(range.startMs - quarter, range.endMs + quarter);
+/** Twice as long around the same middle. */
+export function widenedRange(range: TimeRange, nowMs: number): TimeRange {
+  const { startMs, endMs } = boundsOf(range, nowMs);
+  const quarter = (endMs - startMs) / 2;
+  return untilNow(startMs - quarter, endMs + quarter, nowMs);
+}
+
+/** A range that would reach into the future keeps its length, and ends now. */
+function untilNow(startMs: number, endMs: number, nowMs: number): TimeRange {
+  return endMs < nowMs ? between(startMs, endMs) : { kind: "last", lengthMs: endMs - startMs };
 }
 
 /** Whole seconds, in the right order, never empty. */
