@@ -47,6 +47,8 @@ interface Request {
 
 /** Of the capacity: what the table of known series leaves free. It learns a series before an ingester can refuse it. */
 const KEPT_FREE_SHARE = 1 / 16;
+/** Of the limit. A larger buffer goes at the next push, or bodies of different shapes would each leave one behind. */
+const BUFFER_SHARE = 1 / 64;
 
 export class Decoder {
   readonly kernel: IntakeKernel;
@@ -106,7 +108,10 @@ export class Decoder {
       return next({ tenant, format, limits, batch, report, budget });
     };
     const { memory } = this.#deps;
-    if (memory) this.kernel.allowGrowth(memory.roomFor() >= KEPT_FREE_SHARE * memory.capacityBytes);
+    if (memory !== undefined) {
+      this.kernel.trim(BUFFER_SHARE * memory.limitBytes);
+      this.kernel.allowGrowth(memory.roomFor() >= KEPT_FREE_SHARE * memory.capacityBytes);
+    }
     const isLarge = this.#largeBodies.includes(body, format);
     let rows = isLarge ? undefined : this.kernel.decodeIfQuick(tenant, body, forKernel);
     // The kernel has restarted with an empty memory: what does not fit now never will.

@@ -133,6 +133,14 @@ test("the table of known series does not grow into memory that is short, and the
   assert.equal(stored.samples, before + 2 * unknownSamples);
 });
 
+test("small bodies that expand leave no large buffers behind in the shared kernel", async (t) => {
+  const { post, memory } = start(t);
+  for (const name of ["2.0, empty symbols", "2.0, references"])
+    await post(expanding(name, 250_000));
+  assert.match(await post(backlog(1000)), /^200/);
+  assert.ok(memory.bytesOf("known-series") < 3 * MIB, String(memory.bytesOf("known-series")));
+});
+
 test("a refusal for lack of memory is not logged as an error", async (t) => {
   const { post, memory, logger } = start(t);
   memory.hold("heads").set(memory.capacityBytes);
