@@ -54,7 +54,9 @@ test("* reads every tenant from its first sample, past the caches and up to the 
 });
 
 test("no route takes * for the name of a tenant [slow]", async () => {
-  const fixture = newApp();
+  const fixture = newApp({
+    config: { ruler: { ...defaultConfig().ruler, federationEnabled: true } },
+  });
   const { app, server, clock } = fixture;
   const routes: InjectOptions[] = [];
   server.app.addHook("onRoute", ({ method, url, config }) => {
@@ -81,6 +83,13 @@ test("no route takes * for the name of a tenant [slow]", async () => {
   const refused = await during(clock, push(server, "*", clock.nowMs()));
   assert.match(`${refused.status} ${refused.body}`, /^400 name the tenant/);
   assert.match(String(await tenantsIn(fixture, "/prometheus/api/v1/alerts")), /^400 .*name/);
+  const group = await ask(fixture, {
+    method: "POST",
+    url: "/prometheus/config/v1/rules/all",
+    headers: { "x-scope-orgid": "a" },
+    body: '{name: g, source_tenants: ["*"], rules: [{record: r, expr: up}]}',
+  });
+  assert.match(`${group.statusCode} ${group.body}`, /^400 .*source_tenants: name each tenant/);
   await during(clock, app.stop());
 });
 
