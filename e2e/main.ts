@@ -10,6 +10,9 @@ const LONGEST = filesOf(
   "cluster-completeness rolling-upgrade foreign-deletions cluster install look-back cluster-topology different-buckets",
 );
 
+/** These add a bridge to the host, and Chromium fails its requests when an address changes. So they run before any browser does. */
+const WITH_BRIDGE = filesOf("cluster-partition ruler-partition");
+
 const USAGE = "npm run test:e2e -- [--since COMMIT | FILE...] [--test-name-pattern=REGEXP]";
 
 const { values, positionals } = parseWords(USAGE, {
@@ -28,8 +31,9 @@ else {
   const files = positionals.length > 0 ? positionals : (selected?.files ?? ALL_FILES);
   // After an edit, hundreds of processes would start from the sources, at twice the CPU.
   execFileSync(process.execPath, ["tools/build-dist.ts"], { stdio: "inherit" });
+  const first = [...WITH_BRIDGE, ...LONGEST].filter((file) => files.includes(file));
   await runFiles({
-    files: [...new Set([...LONGEST.filter((file) => files.includes(file)), ...files])],
+    files: [...new Set([...first, ...files])],
     concurrency: CONCURRENCY,
     timeout: 1_800_000,
     ...(pattern !== undefined && { testNamePatterns: pattern }),
