@@ -158,3 +158,13 @@ test("--expires and --selector are written only when given, and checked", async 
   await assert.rejects(run(disk, `${add} --expires=2999-02-30`), /write it like 90d/);
   await assert.rejects(run(disk, `${add} --expires=2001-01-01`), /not in the future/);
 });
+
+test("a second token of a restricted name does not lose the restriction", async () => {
+  const { disk, listed } = await fileWith("");
+  const add = "--file=/file --tenants=a --scopes=read";
+  await run(disk, `${add} --name=p --selector=up`);
+  await assert.rejects(run(disk, `${add} --name=p`), /"p" has selectors.*--selector[^]* up$/);
+  await run(disk, `${add} --name=p --selector=down`);
+  await run(disk, `${add} --name=q`);
+  assert.equal((await listed()).length, 3);
+});

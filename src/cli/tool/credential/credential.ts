@@ -119,11 +119,28 @@ async function add(args: string[], machine: CommandMachine, random: Random): Pro
     if (token !== undefined) machine.err(`Token, shown only now: ${token}`);
     return machine.out(alone.trimEnd());
   }
-  await rewrite(file, await readOrEmpty(file, machine), (text) => withEntry(text, entry), machine);
+  const change = (before: string): string => {
+    const after = withEntry(before, entry);
+    if (selectors === undefined) refuseWidening(name, parseCredentials(after), machine);
+    return after;
+  };
+  await rewrite(file, await readOrEmpty(file, machine), change, machine);
   machine.err(
     `Added "${name}" to ${file}.${token === undefined ? "" : " Its token, shown only now:"}`,
   );
   if (token !== undefined) machine.out(token);
+}
+
+/** A rotation that forgets --selector would hand a team the whole tenant. */
+function refuseWidening(
+  name: string,
+  credentials: readonly Credential[],
+  machine: CommandMachine,
+): void {
+  const limited = credentials.filter((one) => one.name === name && one.selectors !== undefined);
+  if (limited.length === 0) return;
+  const why = `"${name}" has selectors, and this token would see all series. Give --selector again, or use another name`;
+  throw new CommandError(`${why}; nothing was changed\n${table(limited, machine)}`);
 }
 
 async function list(args: string[], machine: CommandMachine): Promise<void> {
