@@ -11,7 +11,8 @@ import {
 import { MatcherLimits } from "../model/matcher-limits.ts";
 import type { Matcher } from "../model/matchers.ts";
 import { parseAnySelector } from "../promql/syntax/series-selector.ts";
-import { bodyParameters, urlParameters } from "./parameters.ts";
+import { bodyParameters, requestParameters, urlParameters } from "./parameters.ts";
+import type { TenancyOptions } from "./tenancy.ts";
 
 /** "filters": the handler passes `request.policy` to every read. "no-series": it shows nothing that comes from series. */
 export type PolicyUse = "filters" | "no-series";
@@ -32,14 +33,14 @@ const HEADER = "X-Prom-Label-Policy";
 /** Parses a selector, within the limits on all of a request's. */
 type Parse = (text: string, source: string) => Matcher[];
 
-export function enforceLabelPolicies(app: FastifyInstance): void {
+export function enforceLabelPolicies(app: FastifyInstance, tenancy: TenancyOptions): void {
   app.decorateRequest("policy", undefined);
   // After the body, which may be a form with further filters.
   app.addHook("preValidation", (request, _reply, done) => {
     const { access, policy: use } = request.routeOptions.config;
     // A policy limits reads. A gateway may add its header to pushes too, and refusing them would lose samples.
     if (access === "write" || access === "public" || request.is404) return done();
-    const policy = policyOf(request);
+    const policy = policyOf(request, tenancy);
     if (policy.length === 0) return done();
     request.policy = policy;
     request.seesAll = false;
@@ -53,7 +54,7 @@ export function isRestricted({ policy, caller, headers }: FastifyRequest): boole
 }
 
 /** Each source is an entry of its own, so a client's form cannot widen what a gateway has put into the URL. */
-function policyOf(request: FastifyRequest): LabelPolicy {
+function policyOf(request: FastifyRequest, tenancy: TenancyOptions): LabelPolicy {
   const limits = new MatcherLimits();
   const parse: Parse = (text, source) => {
     const matchers = parseAnySelector(text, (reason) => invalid(source, text, reason));
@@ -64,22 +65,22 @@ function policyOf(request: FastifyRequest): LabelPolicy {
   const mayHaveForm = multipart !== undefined || (Buffer.isBuffer(body) && body.includes("extra"));
   return [
     ...(caller?.selectors === undefined ? [] : [caller.selectors]),
-    ...ofHeader(request, parse),
+    ...ofHeader(request, tenancy, parse),
     ...(url.includes("extra") ? ofParameters(urlParameters(request), parse) : []),
     ...(mayHaveForm ? ofParameters(bodyParameters(request), parse) : []),
   ];
 }
 
 /** Mimir's form: `TENANT:SELECTOR`, percent-encoded, several with commas. As there, a tenant without a selector is not restricted. */
-function ofHeader({ headers, tenant, namedTenants }: FastifyRequest, parse: Parse): LabelPolicy {
-  const header = headers[HEADER.toLowerCase()];
+function ofHeader(request: FastifyRequest, tenancy: TenancyOptions, parse: Parse): LabelPolicy {
+  const header = request.headers[HEADER.toLowerCase()];
   if (header === undefined) return [];
   const entries = Buffer.from(String(header), "latin1")
     .toString()
     .split(",")
     .map((entry) => headerEntry(entry.trim(), parse));
   const byTenant = Map.groupBy(entries, (entry) => entry.tenant);
-  const asked = tenant === "" ? namedTenants : tenant.split("|");
+  const asked = askedTenants(request, tenancy);
   // A misspelt tenant would otherwise lift the restriction.
   if (asked?.some((name) => byTenant.has(name)) === false) {
     const message = `${HEADER} has no selector for the tenant ${JSON.stringify(asked[0])}; "${asked[0]}:{}" permits all its series`;
@@ -89,6 +90,17 @@ function ofHeader({ headers, tenant, namedTenants }: FastifyRequest, parse: Pars
     const otherTenants: Matcher = { type: "!=", name: TENANT_LABEL, value: name };
     return [[otherTenants], ...joinedSelectors(own.map(({ matchers }) => matchers))];
   });
+}
+
+/** Undefined: it is a page on which the user has yet to choose a tenant. */
+function askedTenants(
+  request: FastifyRequest,
+  { multitenancyEnabled, noAuthTenant }: TenancyOptions,
+): readonly string[] | undefined {
+  if (!multitenancyEnabled) return [noAuthTenant];
+  if (request.tenant !== "") return request.tenant.split("|");
+  const chosen = requestParameters(request).get("tenant");
+  return request.namedTenants ?? (chosen ? [chosen] : undefined);
 }
 
 function headerEntry(entry: string, parse: Parse): { tenant: string; matchers: Matcher[] } {

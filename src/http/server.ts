@@ -355,7 +355,7 @@ export class HttpServer {
           namedTenantRefusal(request, this.#options),
       );
     });
-    enforceLabelPolicies(app);
+    enforceLabelPolicies(app, this.#options);
     app.setErrorHandler((error, request, reply) => this.#answerError(error, request, reply));
     app.setNotFoundHandler((request, reply) => this.#knownPaths.refuse(request, reply));
     void app.register(compress, {

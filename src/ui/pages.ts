@@ -42,6 +42,7 @@ import type {
   TenantView,
   UsageSource,
 } from "./views.ts";
+import { visibleLimits } from "./visible-tenants.ts";
 
 export interface PagesOptions {
   readonly pathPrefix: string;
@@ -201,8 +202,8 @@ function registerPrometheusStatus(
     app.get(`${prefix}/api/v1/status/flags`, OPERATOR, () => success(sources.flags()));
     app.get(
       `${prefix}/api/v1/user_limits`,
-      { config: { access: "read", policy: "no-series" }, onRequest: app.requireTenant },
-      (request) => sources.userLimits(request.tenant),
+      { config: { access: "read", policy: "filters" }, onRequest: app.requireTenant },
+      (request) => visibleLimits(request, sources.userLimits(request.tenant)),
     );
   }
 }

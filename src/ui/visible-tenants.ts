@@ -32,3 +32,14 @@ export function chosenTenant(request: FastifyRequest): string | undefined {
 export function hasSeveralTenants({ namedTenants }: FastifyRequest): boolean {
   return namedTenants?.length !== 1;
 }
+
+/** Under a label policy, without lists and maps: blocked queries, relabelling and the like name other teams' series. */
+export function visibleLimits(
+  { policy }: FastifyRequest,
+  limits: Readonly<Record<string, unknown>>,
+): Readonly<Record<string, unknown>> {
+  if (policy === undefined) return limits;
+  return Object.fromEntries(
+    Object.entries(limits).filter(([, value]) => typeof value !== "object"),
+  );
+}

@@ -15,11 +15,15 @@ const POLICY = "x-prom-label-policy";
 const TEAM = { name: "team", tenants: ["t"], scopes: ["read"], selectors: ['{ns=~"a|b"}'] };
 const OWNER = { name: "owner", tenants: ["*"], scopes: ["read", "write", "rules", "admin"] };
 
-async function startApp() {
+async function startApp({ multitenancyEnabled = true, limits = defaultConfig().limits } = {}) {
   const disk = new MemoryFileSystem();
   await disk.writeFileAtomic("/credentials.yaml", credentialsFile([TEAM, OWNER]));
-  const auth = { ...defaultConfig().auth, credentialsFile: "/credentials.yaml" };
-  const { app, server, clock } = newApp({ disk, config: { auth } });
+  const auth = {
+    ...defaultConfig().auth,
+    credentialsFile: "/credentials.yaml",
+    multitenancyEnabled,
+  };
+  const { app, server, clock } = newApp({ disk, config: { auth, limits } });
   const routes: { method: string; url: string }[] = [];
   server.app.addHook("onRoute", ({ method, url }) => {
     for (const one of [method].flat()) routes.push({ method: one, url });
@@ -48,7 +52,7 @@ async function startApp() {
     const { data, error } = answer.json<{ data?: { ns: string }[]; error?: string }>();
     return data?.map(({ ns }) => ns).join(" ") ?? `${answer.statusCode} ${error}`;
   };
-  return { clock, routes, ask, push, seen, stop: () => during(clock, app.stop()) };
+  return { server, clock, routes, ask, push, seen, stop: () => during(clock, app.stop()) };
 }
 
 test("a header, the URL and a form can each only narrow what a credential sees", async () => {
@@ -106,6 +110,42 @@ test("a policy that cannot be read, or is for other tenants, refuses the request
   const many = Array.from({ length: 101 }, (_, at) => `extra_filters[]={ns!="${at}"}`).join("&");
   assert.match(await seen(many), /^400 the label policy has more than 100 selectors/);
   assert.equal(await seen(`${many.replaceAll("!=", "=")}&extra_filters[]={ns="a"}`), "a");
+  await stop();
+});
+
+test("a page refuses a header that is for another tenant, also without X-Scope-OrgID", async () => {
+  for (const [multitenancyEnabled, tenant] of [
+    [true, "t"],
+    [false, "anonymous"],
+  ] as const) {
+    const { server, clock, stop } = await startApp({ multitenancyEnabled });
+    const page = (named: string, url: string) => {
+      const headers = { ...bearer("owner"), [POLICY]: `${named}:{ns="a"}` };
+      return during(clock, server.app.inject({ url, headers }));
+    };
+    const url = multitenancyEnabled ? "/cardinality?tenant=t" : "/cardinality";
+    const own = await page(tenant, url);
+    assert.match(own.body, /of_a/);
+    assert.doesNotMatch(own.body, /private/);
+    for (const asked of multitenancyEnabled ? [url] : [url, `${url}?tenant=other`]) {
+      const other = await page("other", asked);
+      assert.equal(other.statusCode, 403, asked);
+      assert.doesNotMatch(other.body, /private/);
+    }
+    await stop();
+  }
+});
+
+test("a restricted request is not shown the limits that name others' series or queries", async () => {
+  const blockedQueries = [{ pattern: "of_private", regex: false, reason: "" }];
+  const limits = { ...defaultConfig().limits, blockedQueries, dropLabels: ["private"] };
+  const { ask, stop } = await startApp({ limits });
+  for (const url of ["/api/v1/user_limits", "/ingester/tenants?tenant=t"]) {
+    assert.match((await ask({ url })).body, /of_private/);
+    const { body } = await ask({ url, headers: bearer("team") });
+    assert.match(body, /max_fetched_series_per_query/);
+    assert.doesNotMatch(body, /private/);
+  }
   await stop();
 });
 

@@ -18,7 +18,12 @@ import type {
   Usage,
   UsageSource,
 } from "../views.ts";
-import { chosenTenant, hasSeveralTenants, visibleTenants } from "../visible-tenants.ts";
+import {
+  chosenTenant,
+  hasSeveralTenants,
+  visibleLimits,
+  visibleTenants,
+} from "../visible-tenants.ts";
 import {
   cardinalityLink,
   rejectionJson,
@@ -146,7 +151,7 @@ ${seriesDeletionsSection(tenant, deletions)}
 <div class="scroll"><table><thead><tr><th>What</th><th>Usage</th><th>Limit</th></tr></thead><tbody>
 ${rows?.map((row) => html`<tr><td class="long">${row.title}</td><td>${meter(row)}</td><td><code>${row.setting}</code></td></tr>`)}
 </tbody></table></div><p>${cardinalityLink(sources.cardinalityPath, tenant)}</p></section>
-${limitsSection(sources, tenant)}
+${limitsSection(sources, tenant, request)}
 ${headsSection(sources, heads, requestParameters(request))}`;
 }
 
@@ -154,18 +159,23 @@ ${headsSection(sources, heads, requestParameters(request))}`;
 function onlyLimits(
   sources: TenantsSources,
   tenant: string | undefined,
-  { namedTenants = [] }: FastifyRequest,
+  request: FastifyRequest,
 ): Html {
+  const { namedTenants = [] } = request;
   const notice = html`<section class="notice">${WHOLE_TENANT}</section>`;
   if (tenant !== undefined)
-    return html`<h1>Tenant ${tenant}</h1>${notice}${limitsSection(sources, tenant, true)}`;
+    return html`<h1>Tenant ${tenant}</h1>${notice}${limitsSection(sources, tenant, request)}`;
   return html`<h1>Tenants</h1>${notice}<form class="find"><label>Tenant <input name="tenant" required></label> <button>Show its limits</button></form>
 <div class="lists">${namedTenants.slice(0, ROWS_MAX).map(tenantLink)}</div>`;
 }
 
 /** What `/api/v1/user_limits` returns. */
-function limitsSection(sources: TenantsSources, tenant: string, isOpen = false): Html {
-  const { limits_without_effect: _inert, ...limits } = sources.userLimits(tenant);
+function limitsSection(sources: TenantsSources, tenant: string, request: FastifyRequest): Html {
+  const { limits_without_effect: _inert, ...limits } = visibleLimits(
+    request,
+    sources.userLimits(tenant),
+  );
+  const isOpen = request.policy !== undefined;
   return html`<section data-key="limits"><details${isOpen ? html` open` : undefined}><summary>All limits in force</summary><pre class="wrapped">${stringify(limits)}</pre></details></section>`;
 }
 
