@@ -151,6 +151,8 @@ test("a restricted request is not shown the limits that name others' series or q
 
 test("no route shows a restricted request another series, and a new route refuses it [slow]", async () => {
   const { clock, routes, ask, stop } = await startApp();
+  // The requests below may take longer than the lookback, and a query of the present would then find nothing to leak.
+  const time = clock.nowMs() / 1000;
   const body = "{name: g, interval: 10s, rules: [{alert: A, expr: of_private}]}";
   await ask({ method: "POST", url: "/prometheus/config/v1/rules/ns", body });
   await ask({ url: `${API}/query?query=of_private` });
@@ -162,7 +164,7 @@ test("no route shows a restricted request another series, and a new route refuse
     assert.match((await ask({ url })).body, /private/, url);
   }
   const all = encodeURIComponent('{ns!=""}');
-  const question = `query=${all}&match[]=${all}&selector=${all}&label_names[]=ns`;
+  const question = `query=${all}&time=${time}&match[]=${all}&selector=${all}&label_names[]=ns`;
   for (const { method, url: pattern } of routes) {
     if (pattern.startsWith("/ui/") || method === "HEAD") continue;
     const path = pattern.replace(":tenant", "t").replace(/:\w+/g, "ns");
@@ -183,7 +185,10 @@ test("no route shows a restricted request another series, and a new route refuse
     refused.body,
     /cannot be limited to some series, and the credential "team" has selectors/,
   );
-  assert.match((await ask({ url: `${API}/query?query=of_private` })).body, /"private"/);
+  assert.match(
+    (await ask({ url: `${API}/query?query=of_private&time=${time}` })).body,
+    /"private"/,
+  );
   await stop();
 });
 
