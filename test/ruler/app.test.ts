@@ -39,7 +39,7 @@ test("the page lists the tenant, and the rules whose selectors match no series [
     (await groups())[0]?.rules.map(({ matchesNoSeries }) => matchesNoSeries),
     [undefined, undefined, true],
   );
-  assert.match((await call("GET", "/ruler/rules")).text, /href="\?tenant=t"/);
+  assert.match((await call("GET", "/ruler/rules")).text, /Tenant <b>t<\/b>/);
   const { text } = await call("GET", "/ruler/rules?tenant=t&show=unmatched");
   assert.deepEqual(text.match(/Quiet|Misspelt/g), ["Misspelt"]);
   await stop();
