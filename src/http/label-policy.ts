@@ -12,7 +12,7 @@ import { MatcherLimits } from "../model/matcher-limits.ts";
 import type { Matcher } from "../model/matchers.ts";
 import { parseAnySelector } from "../promql/syntax/series-selector.ts";
 import { bodyParameters, requestParameters, urlParameters } from "./parameters.ts";
-import type { TenancyOptions } from "./tenancy.ts";
+import { ALL_TENANTS, TENANT_HEADER, type TenancyOptions } from "./tenancy.ts";
 
 /** "filters": the handler passes `request.policy` to every read. "no-series": it shows nothing that comes from series. */
 export type PolicyUse = "filters" | "no-series";
@@ -80,10 +80,12 @@ function ofHeader(request: FastifyRequest, tenancy: TenancyOptions, parse: Parse
     .split(",")
     .map((entry) => headerEntry(entry.trim(), parse));
   const byTenant = Map.groupBy(entries, (entry) => entry.tenant);
-  const asked = askedTenants(request, tenancy);
-  // A misspelt tenant would otherwise lift the restriction.
-  if (asked?.some((name) => byTenant.has(name)) === false) {
-    const message = `${HEADER} has no selector for the tenant ${JSON.stringify(asked[0])}; "${asked[0]}:{}" permits all its series`;
+  const asked = askedTenants(request, tenancy) ?? [];
+  const unnamed = asked.filter((name) => !byTenant.has(name));
+  // A misspelt tenant would otherwise lift the restriction, and so would one that `*` adds later.
+  const isAny = request.headers[TENANT_HEADER] === ALL_TENANTS;
+  if (unnamed.length > 0 && (isAny || unnamed.length === asked.length)) {
+    const message = `${HEADER} has no selector for the tenant ${JSON.stringify(unnamed[0])}; "${unnamed[0]}:{}" permits all its series`;
     throw new OpError("forbidden", message);
   }
   return Array.from(byTenant, ([name, own]): Selectors => {

@@ -149,6 +149,17 @@ test("a restricted request is not shown the limits that name others' series or q
   await stop();
 });
 
+test("with all tenants, the header must have a selector for each", async () => {
+  const { seen, push, stop } = await startApp();
+  await push(["c"], { "x-scope-orgid": "u" });
+  const asking = (tenants: string, policy: string) =>
+    seen("", { headers: { "x-scope-orgid": tenants, [POLICY]: policy } });
+  assert.equal(await asking("t|u", 't:{ns="a"}'), "a c");
+  assert.match(await asking("*", 't:{ns="a"}'), /^403 .* no selector for the tenant "u"/);
+  assert.equal(await asking("*", 't:{ns="a"},u:{}'), "a c");
+  await stop();
+});
+
 test("no route shows a restricted request another series, and a new route refuses it [slow]", async () => {
   const { clock, routes, ask, stop } = await startApp();
   // The requests below may take longer than the lookback, and a query of the present would then find nothing to leak.
