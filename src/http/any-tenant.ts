@@ -52,7 +52,8 @@ async function readableTenants(
     new OpError("invalid-tenant", `X-Scope-OrgID is "${ALL_TENANTS}", but ${why}`);
   const listed =
     caller === undefined || caller.tenants.has(ALL_TENANTS) ? undefined : caller.tenants;
-  if (listed === undefined && routeOptions.config.needsTenantNames === true) {
+  const needsNames = routeOptions.config.needsTenantNames === true;
+  if (listed === undefined && needsNames) {
     throw refusal("this path needs the tenant's name");
   }
   const names = [...(listed ?? (await storedTenants()))];
@@ -61,5 +62,5 @@ async function readableTenants(
   if (joined.kind === "invalid")
     throw refusal(`that is more than one request may read: ${joined.message}`);
   // Named twice, a single tenant is federated too, so its series have __tenant_id__.
-  return names.length === 1 ? `${joined.tenant}|${joined.tenant}` : joined.tenant;
+  return names.length === 1 && !needsNames ? `${joined.tenant}|${joined.tenant}` : joined.tenant;
 }

@@ -116,6 +116,11 @@ test("* is the tenants of the credential [slow]", async () => {
   assert.deepEqual(await tenantsIn(fixture, QUERY, bearer("all")), ["*", "a", "b", "c"]);
   assert.deepEqual(await tenantsIn(fixture, QUERY, bearer("two")), ["a", "c"]);
   assert.deepEqual(await tenantsIn(fixture, QUERY, bearer("one")), ["b"]);
+  const statistics = {
+    url: "/prometheus/api/v1/user_stats",
+    headers: { ...ANY, ...bearer("one") },
+  };
+  assert.equal((await ask(fixture, statistics)).json().numSeries, 1);
   const literal = { ...bearer("two"), "x-scope-orgid": "\\*" };
   assert.match(String(await tenantsIn(fixture, QUERY, literal)), /^403/);
   await during(clock, app.stop());
