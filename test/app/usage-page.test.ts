@@ -1,6 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { defaultConfig } from "../../src/config/defaults.ts";
 import type { UsageDay } from "../../src/metering/report.ts";
+import { bearer, credentialsFile } from "../testkit/credentials.ts";
+import { MemoryFileSystem } from "../testkit/memory-file-system.ts";
 import { namedSeries } from "../testkit/remote-write.ts";
 import { TestClock } from "../testkit/test-clock.ts";
 import { during, newApp, push } from "./app-fixture.ts";
@@ -51,6 +54,31 @@ test("/usage has queries and rejections, and a team sees only its own", async ()
     assert.equal(statusCode, 400);
     assert.match(body, message);
   }
+});
+
+test("a push with an expired token is a rejection of its tenant, and of no other", async () => {
+  const disk = new MemoryFileSystem();
+  const sender = { name: "sender", tenants: ["a"], scopes: ["write"], expires: "2020-01-01" };
+  const operator = { name: "operator", tenants: ["*"], scopes: ["admin"] };
+  await disk.writeFileAtomic("/credentials.yaml", credentialsFile([sender, operator]));
+  const auth = { ...defaultConfig().auth, credentialsFile: "/credentials.yaml" };
+  const { app, server, clock } = newApp({ disk, config: { auth } });
+  await during(clock, app.start());
+  for (const tenant of [undefined, "a", "b"]) {
+    const headers = { ...bearer("sender"), ...(tenant && { "x-scope-orgid": tenant }) };
+    const sent = server.app.inject({ method: "POST", url: "/api/v1/push", headers });
+    assert.equal((await during(clock, sent)).statusCode, 401);
+  }
+  const usage = server.app.inject({ url: "/usage?format=json", headers: bearer("operator") });
+  const { days } = (await during(clock, usage)).json<{ days: UsageDay[] }>();
+  assert.deepEqual(
+    days.map(({ tenant, rejections }) => [tenant, rejections]),
+    [
+      ["", [{ reason: "unauthenticated", pushes: 1, samples: 0 }]],
+      ["a", [{ reason: "unauthenticated", pushes: 2, samples: 0 }]],
+    ],
+  );
+  await during(clock, app.stop());
 });
 
 test("in the CSV, a name that a spreadsheet would convert has an apostrophe", async () => {

@@ -6,7 +6,7 @@ import type { Logger } from "../../base/logger.ts";
 import { secondText } from "../../base/time-text.ts";
 import { ACCESS_RULES, type AccessRule } from "../access.ts";
 import type { AuthMetrics } from "../metrics.ts";
-import { TENANT_HEADER, type TenancyOptions } from "../tenancy.ts";
+import { parseNamedTenant, TENANT_HEADER, type TenancyOptions } from "../tenancy.ts";
 import { Authenticator, type Holder, type Identity } from "./authenticator.ts";
 import {
   ALL_TENANTS,
@@ -83,6 +83,7 @@ export class AccessGuard {
     if (typeof identity === "object") {
       if (this.#hasExpired(identity)) {
         failures.inc({ reason: "expired" });
+        this.#nameTenantOfPush(identity, request);
         void reply.header("www-authenticate", CHALLENGES);
         const text = `the credential "${identity.name}" expired at ${secondText(identity.expiresMs)}`;
         return new OpError("unauthenticated", text);
@@ -106,6 +107,16 @@ export class AccessGuard {
         ? "the token, or the user name and password, is wrong"
         : "a credential is needed: send a bearer token, or a user name and password",
     );
+  }
+
+  /** A team must find the push among its rejections, because its sender drops the samples. */
+  #nameTenantOfPush(caller: Caller, request: FastifyRequest): void {
+    if (request.routeOptions.config.isPush !== true) return;
+    if (this.#whyForbidden(caller, request) !== undefined) return;
+    const { multitenancyEnabled, noAuthTenant } = this.#tenancy;
+    const named = parseNamedTenant(request.headers[TENANT_HEADER]?.toString());
+    if (!multitenancyEnabled) request.tenant = noAuthTenant;
+    else if (named.kind === "tenant") request.tenant = named.tenant;
   }
 
   /** Also notes the use. */
