@@ -297,6 +297,7 @@ test("status and metrics", async () => {
       cluster: "c",
       replica: "x",
       receivedAtMs: NOW + 32_000,
+      seenAtMs: NOW + 32_000,
       electedAtMs: NOW + 32_000,
       electedChanges: 1,
       updateTimeoutMs: UPDATE_MS,
