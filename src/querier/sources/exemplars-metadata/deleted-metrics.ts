@@ -7,7 +7,7 @@ import type { MetricMetadata } from "../../../model/exemplars-metadata.ts";
 import { METRIC_NAME } from "../../../model/labels.ts";
 import type { QueryService } from "../../../query/service.ts";
 import type { MatchRequest, Queryable } from "../../../storage/queryable.ts";
-import { hasSeries, RECENT_MS } from "./metric-families.ts";
+import { mayHaveSeries, RECENT_MS } from "./metric-families.ts";
 
 export interface DeletedMetricsDependencies {
   readonly deletions: Pick<KnownDeletions, "of">;
@@ -44,5 +44,5 @@ export async function deletedMetrics(
   );
   for (const warning of left.warnings) warn?.(warning);
   const [reached, listed] = [new Set(selected), new Set(left.items)];
-  return (entry) => hasSeries(entry, reached) && !hasSeries(entry, listed);
+  return (entry) => mayHaveSeries(entry, reached) && !mayHaveSeries(entry, listed);
 }

@@ -19,3 +19,13 @@ export function hasSeries(
 ): boolean {
   return (SUFFIXES[type] ?? [""]).some((suffix) => metricNames.has(metricFamily + suffix));
 }
+
+const ALL_SUFFIXES = [...new Set(Object.values(SUFFIXES).flat())];
+
+/** Whatever its type, which a sender may have got wrong. */
+export function mayHaveSeries(
+  { metricFamily }: MetricMetadata,
+  metricNames: ReadonlySet<string>,
+): boolean {
+  return ALL_SUFFIXES.some((suffix) => metricNames.has(metricFamily + suffix));
+}
