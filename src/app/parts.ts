@@ -63,7 +63,7 @@ export interface Parts {
   readonly gate: TrafficGate;
   readonly cluster: Cluster;
   readonly metricUsage: UsageRecorder;
-  readonly metering: { readonly meter: TrafficMeter; readonly page: UsagePageSource };
+  readonly metering: { readonly meter: TrafficMeter; readonly page?: UsagePageSource };
   readonly rings: Rings;
   readonly rpc: Rpc;
   readonly ingester: {

@@ -96,19 +96,19 @@ export const TENANT_MONTH: z.ZodType<TenantMonth> = z.object({
   ),
 });
 
+export const TENANT_TRAFFIC: z.ZodType<TenantTraffic> = z.object({
+  tenant: z.string(),
+  queries: amount,
+  cpu_ms: amount,
+  samples: amount,
+  chunk_bytes: amount,
+  rejections: z.array(z.object({ reason: z.string(), pushes: amount, samples: amount })),
+});
+
 export const TRAFFIC_DAY: z.ZodType<TrafficDay> = z.object({
   version: z.literal(1),
   batches: z.array(z.tuple([z.string(), amount])),
-  tenants: z.array(
-    z.object({
-      tenant: z.string(),
-      queries: amount,
-      cpu_ms: amount,
-      samples: amount,
-      chunk_bytes: amount,
-      rejections: z.array(z.object({ reason: z.string(), pushes: amount, samples: amount })),
-    }),
-  ),
+  tenants: z.array(TENANT_TRAFFIC),
 });
 
 export async function readRecord<Value>(

@@ -26,12 +26,19 @@ type Rows = Map<string, TenantTraffic>;
 
 interface Batch {
   readonly day: string;
+  /** Of the process. */
+  readonly run: string;
   readonly sequence: number;
-  readonly rows: Rows;
+  readonly tenants: readonly TenantTraffic[];
+}
+
+export interface TrafficStore {
+  /** A batch that is repeated counts once. */
+  addTraffic(batch: Batch, signal: AbortSignal): Promise<void>;
 }
 
 export interface TrafficMeterDependencies {
-  readonly bucket: Bucket;
+  readonly store: TrafficStore;
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
@@ -88,7 +95,10 @@ export class TrafficMeter {
         if (this.#batch !== undefined) await this.#write(this.#batch);
         for (const [number, rows] of Array.from(this.#days)) {
           this.#days.delete(number);
-          await this.#write({ day: dayOf(number * DAY_MS), sequence: ++this.#sequence, rows });
+          const { random } = this.#deps;
+          this.#run ??= `${random.uint32().toString(16)}-${random.uint32().toString(16)}`;
+          const [day, tenants] = [dayOf(number * DAY_MS), [...rows.values()]];
+          await this.#write({ day, run: this.#run, sequence: ++this.#sequence, tenants });
         }
         this.#isFailing = false;
       } catch (error) {
@@ -109,22 +119,8 @@ export class TrafficMeter {
   }
 
   async #write(batch: Batch): Promise<void> {
-    const { bucket, random } = this.#deps;
     this.#batch = batch;
-    this.#run ??= `${random.uint32().toString(16)}-${random.uint32().toString(16)}`;
-    const own = [this.#run, batch.sequence] as const;
-    const { signal } = this.#stopped;
-    await updateRecord(bucket, trafficDayKey(batch.day), TRAFFIC_DAY, signal, (old) => {
-      const { batches = [], tenants = [] } = old ?? {};
-      if (batches.some(([run, sequence]) => run === own[0] && sequence >= own[1])) return undefined;
-      const rows: Rows = new Map(tenants.map((row) => [row.tenant, row]));
-      for (const row of batch.rows.values()) addRow(rowIn(rows, row.tenant), row);
-      return {
-        version: 1 as const,
-        batches: [...batches.filter(([run]) => run !== own[0]), own].slice(-RUNS_MAX),
-        tenants: [...rows.values()],
-      };
-    });
+    await this.#deps.store.addTraffic(batch, this.#stopped.signal);
     this.#batch = undefined;
   }
 
@@ -149,6 +145,25 @@ export class TrafficMeter {
       });
     });
   }
+}
+
+export function trafficStore(bucket: Bucket): TrafficStore {
+  return {
+    addTraffic: (batch, signal) =>
+      updateRecord(bucket, trafficDayKey(batch.day), TRAFFIC_DAY, signal, (old) => {
+        const { batches = [], tenants = [] } = old ?? {};
+        const own = [batch.run, batch.sequence] as const;
+        if (batches.some(([run, sequence]) => run === own[0] && sequence >= own[1]))
+          return undefined;
+        const rows: Rows = new Map(tenants.map((row) => [row.tenant, row]));
+        for (const row of batch.tenants) addRow(rowIn(rows, row.tenant), row);
+        return {
+          version: 1 as const,
+          batches: [...batches.filter(([run]) => run !== own[0]), own].slice(-RUNS_MAX),
+          tenants: [...rows.values()],
+        };
+      }),
+  };
 }
 
 function rowIn(rows: Rows, name: string): TenantTraffic {

@@ -80,7 +80,7 @@ export interface PagesSources extends ConfigurationSources {
   /** Absent: the tenants page shows no limits. */
   readonly usage?: UsageSource;
   readonly seriesDeletions?: SeriesDeletionsSource;
-  readonly dailyUsage?: UsagePageSource;
+  readonly dailyUsage?: UsagePageSource | undefined;
   /** The parts of a cluster that this process has. */
   readonly cluster?: ClusterSources;
   /** Absent: this process neither serves nor compacts blocks. */

@@ -6,7 +6,8 @@ import { bearer, credentialsFile } from "../testkit/credentials.ts";
 import { MemoryFileSystem } from "../testkit/memory-file-system.ts";
 import { namedSeries } from "../testkit/remote-write.ts";
 import { TestClock } from "../testkit/test-clock.ts";
-import { during, newApp, push } from "./app-fixture.ts";
+import { during, newApp, push, until } from "./app-fixture.ts";
+import { member, newNetwork } from "./member-fixture.ts";
 
 async function started() {
   const clock = new TestClock(Date.UTC(2026, 2, 2, 12));
@@ -99,4 +100,25 @@ test("in the CSV, a name that a spreadsheet would convert has an apostrophe", as
       .map((name) => `2026-03-02,"${name}",open,,,,,0,0,0,0,1,"too-far-in-future=1"`)
       .toSorted(),
   );
+});
+
+test("a distributor opens no bucket, and an ingester stores its rejections [slow]", async () => {
+  const { clock, network } = newNetwork();
+  const options = { clock, network, join: ["10.0.0.1", "10.0.0.2"], replicationFactor: 1 };
+  const ingester = member("10.0.0.1", ["ingester"], options);
+  const distributor = member("10.0.0.2", ["distributor"], options);
+  await during(clock, Promise.all([ingester.app.start(), distributor.app.start()]));
+  await until(clock, () => distributor.app.readiness().isReady);
+  assert.equal(distributor.app.parts.bucket, undefined);
+  const series = [namedSeries("up", {}, [[clock.nowMs() + 1e10, 1]])];
+  assert.equal((await during(clock, push(distributor.server, "t", 0, series))).status, 400);
+  await clock.advance(5000);
+  // The clock stands still: it would outrun the real socket.
+  await distributor.app.parts.metering?.meter.save();
+  const answer = await during(clock, ingester.server.app.inject("/usage?format=json"));
+  assert.deepEqual(
+    answer.json<{ days: UsageDay[] }>().days.map(({ rejections }) => rejections),
+    [[{ reason: "too-far-in-future", pushes: 1, samples: 1 }]],
+  );
+  await during(clock, Promise.all([ingester.app.stop(), distributor.app.stop()]));
 });

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SeededRandom } from "../../src/base/random.ts";
 import { readUsage } from "../../src/metering/report.ts";
-import { TENANTS_MAX, TrafficMeter } from "../../src/metering/traffic-meter.ts";
+import { TENANTS_MAX, TrafficMeter, trafficStore } from "../../src/metering/traffic-meter.ts";
 import { newQueryStats } from "../../src/query/stats.ts";
 import { SILENT } from "../testkit/loggers.ts";
 import { MemoryBucket } from "../testkit/memory-bucket.ts";
@@ -22,7 +22,8 @@ function newWorld() {
     clock,
     bucket,
     random,
-    newMeter: () => new TrafficMeter({ clock, bucket, random, logger: SILENT }),
+    newMeter: () =>
+      new TrafficMeter({ clock, store: trafficStore(bucket), random, logger: SILENT }),
     read: () => readUsage(bucket, query, signal),
   };
 }
