@@ -14,6 +14,7 @@ const EMPTY_HERE = [
   "muninn_compactor_deletion_paused",
   "cortex_compactor_runs_failed_total",
   "muninn_file_last_reload_successful",
+  "muninn_credential_expiry_timestamp_seconds",
   "muninn_sidecar_refused",
   "thanos_sidecar_prometheus_up",
   "thanos_shipper_dir_sync_failures_total",
