@@ -76,13 +76,18 @@ export class RuleLoad {
       (counts.last?.timeMs ?? 0) >= dueMs &&
       wait === undefined &&
       evaluator.rules.every(({ last }) => !last?.error);
+    const onTime = new Set<GroupRunner>();
     const isCaughtUp = await this.#until(() => {
       const runners = this.#rulers.flatMap(({ ruler }) => ruler.groups);
-      // A group sends changes only once it has reached the present.
-      const areOnTime = this.#rulers.every(({ ruler, clock: own }) =>
-        ruler.groups.every(({ counts }) => own.nowMs() - (counts.last?.timeMs ?? 0) < INTERVAL_MS),
+      // A group sends changes only once it has reached the present. Their phases differ, so all may never be there at one instant.
+      for (const { ruler, clock: own } of this.#rulers) {
+        for (const runner of ruler.groups) {
+          if (own.nowMs() - (runner.counts.last?.timeMs ?? 0) < INTERVAL_MS) onTime.add(runner);
+        }
+      }
+      return (
+        runners.length === GROUPS.length && runners.every((one) => isDone(one) && onTime.has(one))
       );
-      return runners.length === GROUPS.length && runners.every(isDone) && areOnTime;
     });
     // Alerts are sent once they are stored.
     await this.#cluster.sleep(INTERVAL_MS);
