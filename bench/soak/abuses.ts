@@ -115,7 +115,9 @@ export class Abusers {
     const whole = series.map((runs) => [first, ...runs, last]);
     const answer = await this.#call({ tenant, ...samplesPush(whole, Date.now()) });
     if (isSuccess(answer)) {
-      this.acknowledged.push({ tenant, selector: `{wave="${wave}"}`, sampleCount: series.length });
+      // With the name, because an alert's series have the labels of its input.
+      const selector = `${metric}{wave="${wave}"}`;
+      this.acknowledged.push({ tenant, selector, sampleCount: series.length });
     }
     return answer;
   }
