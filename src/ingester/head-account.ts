@@ -42,7 +42,8 @@ export class HeadAccount {
     return this.#head.bytes > Math.max(this.#floorBytes, this.#settledBytes ?? 0);
   }
 
-  enterHead(head: Head): void {
+  enterHead({ head, senders }: Tenant): void {
+    this.#tenant.set(TENANT_BYTES + senders.owed.memoryBytes);
     const [before, now] = [this.#seriesCount, head.seriesCount];
     if (now < before) this.#floorBytes *= now / before;
     else this.#floorBytes += SERIES_BYTES * (now - before);
@@ -50,9 +51,9 @@ export class HeadAccount {
     this.#head.set(Math.max(Math.ceil(this.#floorBytes), residentBytes(head)));
   }
 
-  enterAll({ head, blocks }: Tenant): void {
-    this.enterHead(head);
-    this.#blocks.set(blocks.memoryBytes);
+  enterAll(tenant: Tenant): void {
+    this.enterHead(tenant);
+    this.#blocks.set(tenant.blocks.memoryBytes);
     this.#settledBytes = Math.min(this.#settledBytes ?? Infinity, this.#head.bytes);
   }
 

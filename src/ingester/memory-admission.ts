@@ -110,10 +110,11 @@ export class MemoryAdmission {
   }
 
   /** After each append. */
-  enter({ name, head }: Tenant): void {
+  enter(tenant: Tenant): void {
+    const { name, head } = tenant;
     const account = this.#accountOf(name);
     const beforeBytes = account.headBytes;
-    account.enterHead(head);
+    account.enterHead(tenant);
     if (account.headBytes <= beforeBytes || this.#memory.limitBytes === Infinity) return;
     this.#cuts.set(Math.max(this.#cuts.bytes, this.#cutBytes(head.stats)));
     this.#isWanted ||= this.#memory.roomFor(name) < SHORT_SHARE * this.#memory.capacityBytes;

@@ -9,7 +9,14 @@ import type { Clock } from "../base/clock.ts";
 export interface WatchedRows {
   /** SeriesIds of 16 bytes each. */
   readonly ids: Uint8Array;
-  readonly isJoined: boolean;
+  /** If pushes were joined, the rows at which all but the first begin. */
+  readonly laterPushes: readonly number[];
+}
+
+export interface WatchedHead {
+  readonly seriesCount: () => number;
+  /** As `HeadReader.lastTimes`. */
+  readonly lastTimes: (ids: Uint8Array) => number[];
 }
 
 export interface StoredPush {
@@ -33,10 +40,10 @@ interface Push {
 const ID_BYTES = 16;
 /** One series may end without a stale marker, but several that are spread over a push hardly do so together. */
 const SERIES_OF_PUSH = 4;
-/** A joined frame does not show where its pushes begin, so each of these series stands alone. */
-const SERIES_OF_JOINED = 16;
-/** Further pushes are not watched. */
-const PUSHES_MAX = 2_048;
+/** A series is in its last push and, until the next sweep, in the one before. Only a backlog or a clock that is ahead adds more. */
+const SPARE_PUSHES = 2_048;
+/** An estimate of a `Push`. */
+const PUSH_BYTES = 512;
 /** The default grace period and query offset. Rules wait no longer for one sender, and not for one that pushes more rarely. */
 const OWED_MS_MAX = 130_000;
 /** A sender that is this late and brings no backlog had left. */
@@ -46,41 +53,39 @@ const CHURN_MS = 30 * 60_000;
 
 export class OwedSamples {
   readonly #clock: Clock;
-  readonly #lastTimes: (ids: Uint8Array) => number[];
+  readonly #head: WatchedHead;
   #pushes: Push[] = [];
   /** The recent waits that were in vain, each with its largest push. `atMs` is on the monotonic clock. */
   #departures: { readonly atMs: number; seriesCount: number }[] = [];
 
-  constructor(clock: Clock, lastTimes: (ids: Uint8Array) => number[]) {
+  constructor(clock: Clock, head: WatchedHead) {
     this.#clock = clock;
-    this.#lastTimes = lastTimes;
+    this.#head = head;
+  }
+
+  get memoryBytes(): number {
+    return PUSH_BYTES * this.#pushes.length;
   }
 
   /** Call before a sender's push is appended, and call the result after that. */
-  watch({ ids: all, isJoined }: WatchedRows): () => void {
-    const rows = all.length / ID_BYTES;
-    if (rows === 0 || this.#pushes.length >= PUSHES_MAX) return () => {};
-    const count = Math.min(rows, isJoined ? SERIES_OF_JOINED : SERIES_OF_PUSH);
-    const ids = new Uint8Array(ID_BYTES * count);
-    for (let at = 0; at < count; at++) {
-      const from = ID_BYTES * Math.round((at * (rows - 1)) / Math.max(1, count - 1));
-      for (let byte = 0; byte < ID_BYTES; byte++) ids[ID_BYTES * at + byte] = all[from + byte] ?? 0;
-    }
-    const before = this.#lastTimes(ids);
+  watch({ ids: all, laterPushes }: WatchedRows): () => void {
+    const pushesMax = 2 * this.#head.seriesCount() + SPARE_PUSHES;
+    if (all.length === 0 || this.#pushes.length >= pushesMax) return () => {};
+    const watched = [0, ...laterPushes].map((first, at) => {
+      const rows = (laterPushes[at] ?? all.length / ID_BYTES) - first;
+      const ids = spreadIds(all, first, rows);
+      return { ids, rows, before: this.#head.lastTimes(ids) };
+    });
     return () => {
-      const after = this.#lastTimes(ids);
-      const [step, seriesCount] = isJoined ? [1, rows / count] : [count, rows];
-      for (let at = 0; at < count; at += step) {
-        const times: number[] = [];
-        for (let field = 2 * at; field < 2 * (at + step); field += 2) {
-          const lastMs = after[field] ?? Number.NaN;
-          const pauseMs = lastMs - (before[field] ?? Number.NaN);
+      for (const { ids, rows, before } of watched) {
+        const times = this.#head.lastTimes(ids);
+        for (let at = 0; at < times.length; at += 2) {
+          const pauseMs = (times[at] ?? Number.NaN) - (before[at] ?? Number.NaN);
           // A new series has shown no pace, and an ended or rare one is not waited for.
           const isRegular = pauseMs > 0 && pauseMs <= OWED_MS_MAX;
-          times.push(lastMs, isRegular ? after[field + 1] || pauseMs : 0);
+          times[at + 1] = isRegular ? times[at + 1] || pauseMs : 0;
         }
-        const own = isJoined ? ids.subarray(ID_BYTES * at, ID_BYTES * (at + 1)) : ids;
-        this.#add(own, times, seriesCount);
+        this.#add(ids, times, rows);
       }
     };
   }
@@ -107,7 +112,7 @@ export class OwedSamples {
       const lateMs = nowMs - push.arrivedMs - push.intervalMs;
       // A sender's clock may be ahead, or this one may have been set back.
       if (push.dueMs > wallMs) return lateMs < OWED_MS_MAX;
-      const now = this.#lastTimes(push.ids);
+      const now = this.#head.lastTimes(push.ids);
       let [hasMoved, hasBacklog] = [false, false];
       for (let at = 0; at < now.length; at += 2) {
         if (Object.is(now[at], push.times[at])) continue;
@@ -134,7 +139,7 @@ export class OwedSamples {
   resume(stored: readonly StoredPush[]): void {
     for (const { ids: text, series } of stored) {
       const ids = Uint8Array.fromBase64(text);
-      this.#add(ids, this.#lastTimes(ids), series);
+      this.#add(ids, this.#head.lastTimes(ids), series);
     }
   }
 
@@ -158,4 +163,15 @@ export class OwedSamples {
       this.#departures.push({ atMs, seriesCount });
     else last.seriesCount = Math.max(last.seriesCount, seriesCount);
   }
+}
+
+/** Returns a copy of a few ids that are spread evenly over `rows` rows from `first` on. */
+function spreadIds(all: Uint8Array, first: number, rows: number): Uint8Array {
+  const count = Math.min(rows, SERIES_OF_PUSH);
+  const ids = new Uint8Array(ID_BYTES * count);
+  for (let at = 0; at < count; at++) {
+    const from = ID_BYTES * (first + Math.round((at * (rows - 1)) / Math.max(1, count - 1)));
+    for (let byte = 0; byte < ID_BYTES; byte++) ids[ID_BYTES * at + byte] = all[from + byte] ?? 0;
+  }
+  return ids;
 }

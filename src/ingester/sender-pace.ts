@@ -1,7 +1,7 @@
 /** Learns how often a tenant's samples arrive, so that rulers can tell a sender that is cut off from one that sends rarely. */
 import type { Clock } from "../base/clock.ts";
 import { type SenderProgress, SILENT_PAUSES } from "../rpc/sender-progress.ts";
-import { OwedSamples } from "./owed-samples.ts";
+import { OwedSamples, type WatchedHead } from "./owed-samples.ts";
 
 /** The longest pause of each such stretch is kept, so that a burst of pushes counts once. */
 const STRETCH_MS = 10_000;
@@ -40,8 +40,8 @@ export class SenderPace {
   #stretch = { lengthMs: 0, pauseMs: 0 };
   #window = { index: -Infinity, slowestMs: Infinity, beforeMs: Infinity };
 
-  constructor(clock: Clock, lastTimes: (ids: Uint8Array) => number[]) {
-    this.owed = new OwedSamples(clock, lastTimes);
+  constructor(clock: Clock, head: WatchedHead) {
+    this.owed = new OwedSamples(clock, head);
     this.#clock = clock;
   }
 

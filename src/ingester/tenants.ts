@@ -350,7 +350,10 @@ export class Tenants {
       openSinceMs,
       rate: new SmoothRate(),
       storedSamples: 0,
-      senders: new SenderPace(clock, (ids) => head.scan.reader.lastTimes(ids)),
+      senders: new SenderPace(clock, {
+        seriesCount: () => head.seriesCount,
+        lastTimes: (ids) => head.scan.reader.lastTimes(ids),
+      }),
     };
     this.#open.set(name, tenant);
     return tenant;

@@ -28,6 +28,8 @@ const CAPABILITIES = [
   "lossless",
   // Applies the label policy of a request.
   "policy",
+  // Takes joined push frames that mark where each push begins.
+  "first-rows",
 ] as const;
 
 export type Capability = (typeof CAPABILITIES)[number];

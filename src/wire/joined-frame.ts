@@ -2,6 +2,7 @@
 import { crc32c } from "../kernel/host/crc32c.ts";
 import {
   CRC_BYTES,
+  FLAG_FIRST_ROWS,
   FLAG_JOINED,
   FLAG_ONE_SAMPLE,
   FLAG_RULE_RESULTS,
@@ -53,15 +54,16 @@ export function asJoinable(bytes: Uint8Array): JoinableFrame | undefined {
   return { bytes, seriesCount, firstMs, lastMs, laterTimesAt };
 }
 
-/** One frame with the rows of all, in order. They must have the same flags. */
-export function joinFrames(frames: readonly JoinableFrame[]): Uint8Array {
+/** One frame with the rows of all, in order. They must have the same flags. `marksFirstRows`: the receiver has the capability. */
+export function joinFrames(frames: readonly JoinableFrame[], marksFirstRows: boolean): Uint8Array {
   let seriesCount = 0;
   let sizeBytesMax = HEADER_BYTES + CRC_BYTES;
   for (const frame of frames) {
     seriesCount += frame.seriesCount;
     sizeBytesMax += frame.bytes.length + TIME_BYTES_MAX;
   }
-  const joined = Buffer.allocUnsafe(sizeBytesMax);
+  const markBytes = marksFirstRows ? Math.ceil(seriesCount / 8) : 0;
+  const joined = Buffer.allocUnsafe(sizeBytesMax + markBytes);
   let idsAt = HEADER_BYTES;
   let valuesAt = idsAt + ID_BYTES * seriesCount;
   let timesAt = valuesAt + VALUE_BYTES * seriesCount;
@@ -84,10 +86,22 @@ export function joinFrames(frames: readonly JoinableFrame[]): Uint8Array {
     timesAt = copy(bytes, laterTimesAt, bytes.length - CRC_BYTES, timesAt);
     previousMs = lastMs;
   }
-  joined.writeUInt16LE(joined.readUInt16LE(6) | FLAG_JOINED, 6);
+  const end = timesAt + markBytes;
+  if (marksFirstRows) markFirstRows(joined.subarray(timesAt, end), frames);
+  const flags = FLAG_JOINED | (marksFirstRows ? FLAG_FIRST_ROWS : 0);
+  joined.writeUInt16LE(joined.readUInt16LE(6) | flags, 6);
   joined.writeUInt32LE(seriesCount, 8);
   joined.writeUInt32LE(seriesCount, 12);
-  return joined.subarray(0, joined.writeUInt32LE(crc32c(joined.subarray(0, timesAt)), timesAt));
+  return joined.subarray(0, joined.writeUInt32LE(crc32c(joined.subarray(0, end)), end));
+}
+
+function markFirstRows(bits: Uint8Array, frames: readonly JoinableFrame[]): void {
+  bits.fill(0);
+  let row = 0;
+  for (const { seriesCount } of frames) {
+    bits[row >> 3] = (bits[row >> 3] ?? 0) | (1 << (row & 7));
+    row += seriesCount;
+  }
 }
 
 function putZigzag(bytes: Uint8Array, start: number, value: number): number {

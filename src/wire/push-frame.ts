@@ -2,6 +2,7 @@ import { crc32c } from "../kernel/host/crc32c.ts";
 import {
   CRC_BYTES,
   FLAG_FAILOVER,
+  FLAG_FIRST_ROWS,
   FLAG_INTERVALS,
   FLAG_JOINED,
   FLAG_ONE_SAMPLE,
@@ -150,11 +151,29 @@ export function asFailoverFrame(frame: Uint8Array, replicaHashes?: Uint16Array):
 
 export function replicaHashesOf(frame: Uint8Array): Uint16Array | undefined {
   if (((frame[6] ?? 0) & FLAG_REPLICA) === 0) return undefined;
-  return new Uint16Array(new Uint8Array(frame.subarray(-trailerBytes(frame), -CRC_BYTES)).buffer);
+  const hashes = frame.subarray(-trailerBytes(frame), -CRC_BYTES - firstRowsBytes(frame));
+  return new Uint16Array(new Uint8Array(hashes).buffer);
+}
+
+/** Returns the rows after the first at which a joined push begins, in order. */
+export function laterPushesOf(frame: Uint8Array, { seriesCount }: PushFrameHeader): number[] {
+  const [rows, count] = [[] as number[], firstRowsBytes(frame)];
+  for (let at = 0, from = frame.length - CRC_BYTES - count; at < count; at++) {
+    for (let bits = frame[from + at] ?? 0, row = 8 * at; bits !== 0; bits >>= 1, row++) {
+      if (bits & 1 && row > 0 && row < seriesCount) rows.push(row);
+    }
+  }
+  return rows;
+}
+
+function firstRowsBytes(frame: Uint8Array): number {
+  const hasFirstRows = (((frame[7] ?? 0) << 8) & FLAG_FIRST_ROWS) !== 0;
+  return hasFirstRows ? Math.ceil(viewOf(frame).getUint32(8, true) / 8) : 0;
 }
 
 function trailerBytes(frame: Uint8Array): number {
-  return CRC_BYTES + ((frame[6] ?? 0) & FLAG_REPLICA ? 2 * viewOf(frame).getUint32(8, true) : 0);
+  const hashBytes = (frame[6] ?? 0) & FLAG_REPLICA ? 2 * viewOf(frame).getUint32(8, true) : 0;
+  return hashBytes + firstRowsBytes(frame) + CRC_BYTES;
 }
 
 /** Sets the flags and the checksum in place. */
@@ -169,10 +188,6 @@ function sealed(frame: Uint8Array, flags: number): Uint8Array {
 /** Of a frame whose header was read. */
 export function isFailoverFrame(frame: Uint8Array): boolean {
   return ((frame[6] ?? 0) & FLAG_FAILOVER) !== 0;
-}
-
-export function isJoinedFrame(frame: Uint8Array): boolean {
-  return ((frame[6] ?? 0) & FLAG_JOINED) !== 0;
 }
 
 export function idsOf(frame: Uint8Array, { seriesCount }: PushFrameHeader): Uint8Array {

@@ -3,11 +3,17 @@ import { test } from "node:test";
 import * as fc from "fast-check";
 import { OpError } from "../../src/base/errors.ts";
 import { JOINED_SERIES_MAX } from "../../src/kernel/layout/push-frame.ts";
+import { OWN_CAPABILITIES } from "../../src/replication/capabilities.ts";
 import { type FrameKind, PushJoiner } from "../../src/replication/push/joiner.ts";
 import type { Member } from "../../src/ring/ring-view.ts";
 import type { PushResponse } from "../../src/rpc/ingester.ts";
 import { asJoinable, joinFrames } from "../../src/wire/joined-frame.ts";
-import { asFailoverFrame, decodePushFrame, encodePushFrame } from "../../src/wire/push-frame.ts";
+import {
+  asFailoverFrame,
+  decodePushFrame,
+  encodePushFrame,
+  laterPushesOf,
+} from "../../src/wire/push-frame.ts";
 import { IngesterFixture } from "../ingester/ingester-fixture.ts";
 import { alive, grow, instance, NOW_MS, viewOf } from "../ring/fixture.ts";
 import { namedSeries, writeBody } from "../testkit/remote-write.ts";
@@ -18,7 +24,10 @@ import { type Replica, ReplicaFixture } from "./replica-fixture.ts";
 
 type Row = readonly [series: number, timeMs: number, value: number];
 
-const MEMBER: Member = { instance: instance("a"), isAlive: true };
+const MEMBER: Member = {
+  instance: { ...instance("a"), metadata: OWN_CAPABILITIES },
+  isAlive: true,
+};
 const STORED: PushResponse = { unknownSeries: new Uint32Array(0), rejected: [] };
 
 function frameOf(rows: readonly Row[], withLabels = false): Uint8Array {
@@ -61,8 +70,12 @@ test("a joined frame has the rows of its parts [slow]", async () => {
   );
   const anyPart = fc.array(fc.tuple(fc.nat(9), anyTime, fc.double()), { minLength: 1 });
   await fc.assert(
-    fc.property(fc.array(anyPart, { minLength: 1 }), (parts) => {
-      const joined = joinFrames(parts.flatMap((rows) => asJoinable(frameOf(rows)) ?? []));
+    fc.property(fc.array(anyPart, { minLength: 1 }), fc.boolean(), (parts, marks) => {
+      const frames = parts.flatMap((rows) => asJoinable(frameOf(rows)) ?? []);
+      const joined = joinFrames(frames, marks);
+      const header = { seriesCount: parts.flat().length, sampleCount: 0, labelBytes: 0 };
+      const later = parts.slice(1).map((_, at) => parts.slice(0, at + 1).flat().length);
+      assert.deepEqual(laterPushesOf(joined, header), marks ? later : []);
       const whole = frameOf(parts.flat());
       assert.deepEqual(decodePushFrame(new Uint8Array(joined)), decodePushFrame(whole));
     }),
@@ -74,7 +87,7 @@ test("each joined frame gets the answer that it gets alone, and the same samples
   const anyRow = fc.tuple(fc.nat(7), fc.constantFrom(-1e7, -2, -1, 0, 1, 2, 3), fc.nat(1));
   const anyPushes = fc.array(fc.array(anyRow, { minLength: 1 }), { minLength: 3 });
   const reasons = new Set<string>();
-  const outcome = async (pushes: readonly Row[][], member: Member) => {
+  const outcome = async (pushes: readonly Row[][], kind: FrameKind) => {
     const fixture = await IngesterFixture.start({ limits: { outOfOrderTimeWindowMs: 0 } });
     const { clock, ingester } = fixture;
     const joiner = new PushJoiner({ clock, clientFor: () => ingester });
@@ -83,7 +96,7 @@ test("each joined frame gets the answer that it gets alone, and the same samples
     await clock.advance(50);
     assert.deepEqual(await created, STORED);
     const frames = pushes.map((rows) => frameOf(rows.map(([s, ms, v]) => [s, NOW_MS + ms, v])));
-    const all = Promise.all(frames.map((frame) => joiner.push(member, "t", frame, "needed")));
+    const all = Promise.all(frames.map((frame) => joiner.push(MEMBER, "t", frame, kind)));
     await clock.advance(50);
     const answers = (await all).map(({ unknownSeries, rejected }) => ({
       unknownSeries,
@@ -98,12 +111,25 @@ test("each joined frame gets the answer that it gets alone, and the same samples
   };
   await fc.assert(
     fc.property(anyPushes, async (pushes) => {
-      const old = { instance: instance("a"), isAlive: true };
-      assert.deepEqual(await outcome(pushes, MEMBER), await outcome(pushes, old));
+      // A retry is never joined.
+      assert.deepEqual(await outcome(pushes, "needed"), await outcome(pushes, "retry"));
     }),
     { numRuns: 15 },
   );
   assert.equal(reasons.size, 3);
+});
+
+test("first rows are marked only for an ingester that can read them", async () => {
+  const old = { instance: instance("old"), isAlive: true };
+  const flags: (number | undefined)[] = [];
+  const pushFrame = async (_tenant: string, frame: Uint8Array) => (flags.push(frame[7]), STORED);
+  const joiner = new PushJoiner({ clock: new TestClock(), clientFor: () => ({ pushFrame }) });
+  for (const member of [MEMBER, old]) {
+    await Promise.all(
+      [1, 2].map((ms) => joiner.push(member, "t", frameOf([[0, ms, 1]]), "needed")),
+    );
+  }
+  assert.deepEqual(flags, [1, 0]);
 });
 
 test("frames go at the end of their tick when idle, and otherwise with those of all tenants after the response", async () => {

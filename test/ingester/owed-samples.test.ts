@@ -105,7 +105,7 @@ test("a sender that pauses again and again is waited for only if it brings backl
   }
 });
 
-test("a sender is missed also if its pushes were joined with another's", async () => {
+test("a sender is missed also if its pushes were a small part of joined ones", async () => {
   const { ingester, seriesOf, send, until } = await setUp();
   const frameOf = (sender: string, count: number) =>
     must(asJoinable(encodePushFrame(seriesBatch(seriesOf(sender, count), false))), "it is plain");
@@ -113,9 +113,30 @@ test("a sender is missed also if its pushes were joined with another's", async (
     if (now > 5 && now <= 30)
       await ingester.pushFrame(
         "t",
-        joinFrames([frameOf("b", 20), frameOf("a", 4), frameOf("c", 20)]),
+        joinFrames([frameOf("b", 200), frameOf("a", 1), frameOf("c", 200)], true),
       );
-    else for (const sender of now === 5 ? "abc" : "bc") await send(sender, 20);
+    else for (const sender of now === 5 ? "abc" : "bc") await send(sender, 200);
   });
   assert.deepEqual([span(waits), waits.get(50)], [[45, 50], 35]);
+});
+
+test("one of 3,000 senders is missed [slow]", async () => {
+  const { ingester, seriesOf, send, until } = await setUp();
+  const others = Array.from({ length: 3000 }, (_, at) => `s${at}`);
+  const waits = await until(30, async (now) => {
+    const frames = others.flatMap(
+      (sender) => asJoinable(encodePushFrame(seriesBatch(seriesOf(sender, 1), false))) ?? [],
+    );
+    if (now > 5) await ingester.pushFrame("t", joinFrames(frames, true));
+    else
+      await ingester.push(
+        "t",
+        seriesBatch(
+          others.flatMap((one) => seriesOf(one, 1)),
+          true,
+        ),
+      );
+    if (now <= 15) await send("a");
+  });
+  assert.deepEqual([...waits], [[30, 20]]);
 });

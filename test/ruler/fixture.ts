@@ -87,7 +87,10 @@ export class World {
   storage: Pick<LiveIoDependencies, "queries" | "appender"> | undefined;
   progressCalls = 0;
   /** What the ingesters know of the senders of every tenant. */
-  readonly senders: SenderPace = new SenderPace(this.clock, () => []);
+  readonly senders: SenderPace = new SenderPace(this.clock, {
+    seriesCount: () => 0,
+    lastTimes: () => [],
+  });
   /** In place of `senders`: the answers of several ingesters that are replicas. */
   replicas: (() => Promise<SenderProgress | undefined>[]) | undefined;
   /** Of ingesters, by the ring. */

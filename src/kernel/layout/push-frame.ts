@@ -6,7 +6,7 @@
  *     20 ids 16 B/series | values f64/sample | start ages u32/sample, with FLAG_STARTS | intervals u16/series, with FLAG_INTERVALS
  *        | sample counts varint/series, unless FLAG_ONE_SAMPLE
  *        | times zigzag varint/sample | label lengths varint/series, if there are label bytes | label bytes
- *        | replica hashes u16/series, with FLAG_REPLICA | CRC-32C u32
+ *        | replica hashes u16/series, with FLAG_REPLICA | first rows 1 bit/series, with FLAG_FIRST_ROWS | CRC-32C u32
  */
 
 /** "MNPF", read as a little-endian number. */
@@ -20,6 +20,7 @@ export const FLAG_STARTS: u32 = 16;
 export const FLAG_INTERVALS: u32 = 32;
 export const FLAG_REPLICA: u32 = 64;
 export const FLAG_RULE_RESULTS: u32 = 128;
+export const FLAG_FIRST_ROWS: u32 = 256;
 export const JOINED_SERIES_MAX: u32 = 8192;
 export const FLAGS_KNOWN: u32 =
   FLAG_ONE_SAMPLE |
@@ -28,7 +29,8 @@ export const FLAGS_KNOWN: u32 =
   FLAG_STARTS |
   FLAG_INTERVALS |
   FLAG_REPLICA |
-  FLAG_RULE_RESULTS;
+  FLAG_RULE_RESULTS |
+  FLAG_FIRST_ROWS;
 
 export const HEADER_BYTES: u32 = 20;
 export const CRC_BYTES: u32 = 4;

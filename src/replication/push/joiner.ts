@@ -18,6 +18,7 @@ import {
 } from "../../rpc/ingester.ts";
 import { asJoinable, type JoinableFrame, joinFrames } from "../../wire/joined-frame.ts";
 import { isRuleResultFrame } from "../../wire/push-frame.ts";
+import { hasCapability } from "../capabilities.ts";
 
 /**
  * How long a frame may wait for others:
@@ -193,7 +194,8 @@ export class PushJoiner {
   }
 
   #sendJoined(lane: Lane, tenant: string, waiting: readonly Waiting[]): void {
-    this.#call(lane, tenant, joinFrames(waiting.map(({ frame }) => frame))).then(
+    const frames = waiting.map(({ frame }) => frame);
+    this.#call(lane, tenant, joinFrames(frames, hasCapability(lane.member, "first-rows"))).then(
       (response) => {
         if (response.rejected.length > 0) this.#keepApart(tenant);
         shareOut(response, waiting);

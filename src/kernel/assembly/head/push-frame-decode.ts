@@ -9,7 +9,7 @@
 import { crc32c } from "../base/crc32c";
 import { addressOf, guardIntact, newBuffer, releaseLarge, reserve } from "../base/guarded-buffer";
 import { appendBatch } from "./head";
-import { CRC_BYTES, FLAG_INTERVALS, FLAG_JOINED, FLAG_ONE_SAMPLE, FLAG_REPLICA, FLAG_STARTS, FLAGS_KNOWN, HEADER_BYTES, JOINED_SERIES_MAX, MAGIC, VERSION, VERSION_HISTOGRAMS } from "../../layout/push-frame";
+import { CRC_BYTES, FLAG_FIRST_ROWS, FLAG_INTERVALS, FLAG_JOINED, FLAG_ONE_SAMPLE, FLAG_REPLICA, FLAG_STARTS, FLAGS_KNOWN, HEADER_BYTES, JOINED_SERIES_MAX, MAGIC, VERSION, VERSION_HISTOGRAMS } from "../../layout/push-frame";
 import { listRefusals } from "./refusal-list";
 import { findSeries, LAST_TIME, recordOf } from "./series";
 
@@ -104,10 +104,11 @@ function decode(at: usize, length: u32): bool {
   if ((flags & FLAG_JOINED) != 0 && (!oneSampleEach || version != VERSION || series > JOINED_SERIES_MAX)) return false;
   // The host reads these.
   const hashBytes: u64 = (flags & FLAG_REPLICA) != 0 ? 2 * <u64>series : 0;
+  const trailerBytes = hashBytes + ((flags & FLAG_FIRST_ROWS) != 0 ? (<u64>series + 7) >> 3 : 0);
   const intervalBytes: u64 = (flags & FLAG_INTERVALS) != 0 ? 2 * <u64>series : 0;
-  if (bytesMin(oneSampleEach) + intervalBytes + hashBytes > <u64>length) return false;
-  const end = at + <usize>(length - CRC_BYTES - <u32>hashBytes);
-  if (load<u32>(end + <usize>hashBytes) != crc32c(at, length - CRC_BYTES, 0)) return false;
+  if (bytesMin(oneSampleEach) + intervalBytes + trailerBytes > <u64>length) return false;
+  const end = at + <usize>(length - CRC_BYTES - <u32>trailerBytes);
+  if (load<u32>(end + <usize>trailerBytes) != crc32c(at, length - CRC_BYTES, 0)) return false;
 
   let p = at + HEADER_BYTES + ((<usize>series) << 4) + <usize>samples * (hasStarts ? 12 : 8) + <usize>intervalBytes;
   const offsetsAt = reserve(sampleOffsets, 0, (series + 1) << 2);
