@@ -399,7 +399,14 @@ test("what cannot be backfilled is refused with its reason, and stores nothing",
       { compactorBlocksRetentionPeriodMs: MINUTE_MS },
       /beyond the tenant's compactor_blocks_retention_period of 1m/,
     ],
-    [{ compactorRetentionRawMs: MINUTE_MS }, /beyond the tenant's compactor_retention_raw of 1m/],
+    [
+      { compactorRetentionRawMs: MINUTE_MS, compactorDownsamplingEnabled: false },
+      /beyond the tenant's compactor_retention_raw of 1m/,
+    ],
+    [
+      { compactorRetentionRawMs: MINUTE_MS, compactorRetention5mMs: 2 * MINUTE_MS },
+      /beyond the tenant's compactor_retention_5m of 2m/,
+    ],
     [{ maxQueryLookbackMs: MINUTE_MS }, /beyond the tenant's max_query_lookback/],
     [{ rulerBackfillEnabled: false }, /disabled for this tenant by -ruler.backfill-enabled/],
     [{ maxGlobalSeriesPerUser: 1 }, /2 series exceed max_global_series_per_user/],
@@ -408,6 +415,9 @@ test("what cannot be backfilled is refused with its reason, and stores nothing",
     rig.limits = limits;
     await rig.run(1, pattern);
   }
+  // Lossless copies outlive the raw blocks.
+  rig.limits = { compactorRetentionRawMs: MINUTE_MS };
+  await rig.run(0, /Would write 10 samples/, "--dry-run");
   rig.limits = {};
   const deletion = { id: "0".repeat(26), minTimeMs: 0, maxTimeMs: FROM_MS, requestedAtMs: 1 };
   await changeDeletions(rig.bucket, "t", () => [{ ...deletion, selectors: ['r{pod="b"}'] }]);

@@ -93,8 +93,14 @@ function seriesPeriodsOf(limits: Limits): (Period & { readonly matchers: readonl
 }
 
 function commonPeriodsOf(limits: Limits): Period[] {
+  const raw = { periodMs: limits.compactorRetentionRawMs, name: "compactor_retention_raw" };
+  const copies = { periodMs: limits.compactorRetention5mMs, name: "compactor_retention_5m" };
+  // Lossless copies have every sample too, so the longer period counts.
+  const copiesLast =
+    limits.compactorDownsamplingEnabled &&
+    (copies.periodMs || Infinity) > (raw.periodMs || Infinity);
   return [
-    { periodMs: limits.compactorRetentionRawMs, name: "compactor_retention_raw" },
+    copiesLast ? copies : raw,
     { periodMs: limits.maxQueryLookbackMs, name: "max_query_lookback" },
   ];
 }
