@@ -48,7 +48,11 @@ test("100 files are written and read at once on 3 descriptors", async (t) => {
     return [reader, writer];
   };
   const handles = (await Promise.all(names.map(use))).flat();
-  assert.ok(peak > before && peak <= before + 3, `${peak - before} descriptors`);
+  assert.ok(peak <= before + 3, `${peak - before} descriptors`);
+  // While files take turns, each count may fall between a close and an open. At rest, the last one read keeps its descriptor.
+  await textOf(handles[0] as FileHandle);
+  const atRest = descriptors() - before;
+  assert.ok(atRest >= 1 && atRest <= 3, `${atRest} descriptors at rest`);
   await Promise.all(handles.map((handle) => handle.close()));
   assert.equal(descriptors(), before);
 });
