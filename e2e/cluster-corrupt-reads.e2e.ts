@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { open, readdir, stat } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
+import { request } from "undici";
 import { Cluster } from "./harness/cluster.ts";
 import type { ClusterNode } from "./harness/cluster-node.ts";
 import { get, TENANT, TIMEOUT_MS, three, untilSafe, wipe } from "./harness/completeness.ts";
@@ -27,13 +28,19 @@ async function assertRight(nodes: readonly ClusterNode[]): Promise<void> {
   }
 }
 
-/** A change of the ring can make a querier list the bucket early. No read then touches the ingesters' copies of uploaded blocks. */
-async function readsOnlyBucket({ muninn }: ClusterNode): Promise<boolean> {
-  const { data } = await get<{ stats: { storage: Record<string, { chunks: number }> } }>(
-    muninn,
-    "query?query=sum(sum_over_time(m[1h]))&stats=all",
-  );
-  return data.stats.storage["ingesters"]?.chunks === 0;
+/** Reads as a querier that has not listed the bucket yet. One that has makes ingesters skip their copies of uploaded blocks. */
+async function readLocalBlocks({ place }: ClusterNode): Promise<void> {
+  const { body } = await request(`http://${place.host}:${place.rpcPort}/rpc/v1/ingester/select`, {
+    method: "POST",
+    headers: { "x-muninn-cluster": "e2e", "x-scope-orgid": TENANT },
+    body: JSON.stringify({
+      matchers: [{ type: "=", name: "__name__", value: "m" }],
+      minTimeMs: 0,
+      maxTimeMs: Date.now(),
+      limits: { seriesMax: SERIES, chunksMax: 1e6, chunkBytesMax: 1e9 },
+    }),
+  });
+  await body.dump();
 }
 
 test("corrupt chunks that a read finds", async (t) => {
@@ -85,11 +92,10 @@ test("corrupt chunks that a read finds", async (t) => {
     const [ulid = ""] = (await readdir(folder)).filter((name) => /^\w{26}$/.test(name));
     await flipBit(join(folder, ulid, "chunks", "000001"), 20);
     await assertRight([c, a, b]);
-    // The other replicas may respond first, which cancels the read.
-    await pollUntil("the block to be set aside, or no longer read", TIMEOUT_MS, async () => {
+    await readLocalBlocks(c);
+    await pollUntil("the block to be set aside", TIMEOUT_MS, async () => {
       await assertRight([c]);
-      const isSetAside = (await readdir(folder)).includes(`${ulid}.damaged`);
-      return isSetAside || (await readsOnlyBucket(c)) || undefined;
+      return (await readdir(folder)).includes(`${ulid}.damaged`) || undefined;
     });
     await untilSafe([a, b, c]);
     await a.stop();
