@@ -8,6 +8,7 @@
  *   --no-peers    Muninn only; by default each peer that is installed is measured in the same run
  *   --without=P   leave out one peer, such as Prometheus
  *   --baseline=D  a built checkout of another revision, which `start`, `memory`, `history` and the isolation programs measure too
+ *   --cortex=P    the path of a Cortex program, the peer of `three-replicas`
  *   --write       put the figures into docs/guarantees/performance.md
  *
  * README.md has the options of `history`.
@@ -69,8 +70,10 @@ import { smallDay } from "./programs/small-day.ts";
 import { soaks } from "./programs/soak.ts";
 import { start } from "./programs/start.ts";
 import { storeGateway } from "./programs/store-gateway.ts";
+import { threeReplicas } from "./programs/three-replicas.ts";
 import { tightCuts } from "./programs/tight-cuts.ts";
 import { writeLatencyUnderQuery } from "./programs/write-latency.ts";
+import { cortexOf } from "./servers/cortex.ts";
 import { MUNINN, PEERS } from "./servers/kinds.ts";
 import { Server } from "./servers/server.ts";
 
@@ -113,6 +116,7 @@ const PROGRAMS = [
   replication,
   clusterSize,
   ordinaryLoad,
+  threeReplicas,
   repair,
   recovery,
   gossipConvergence,
@@ -144,6 +148,7 @@ const { positionals, values } = parseArgs({
     peers: { type: "boolean", default: true },
     without: { type: "string" },
     baseline: { type: "string" },
+    cortex: { type: "string" },
     keep: { type: "string" },
     "keep-buckets": { type: "string" },
     only: { type: "string" },
@@ -190,6 +195,8 @@ const history = {
   profile: pathOf(values.profile),
   prometheusData: pathOf(values["prometheus-data"]),
 };
+const cortexPath = pathOf(values.cortex);
+const cortex = cortexPath ? cortexOf(cortexPath) : undefined;
 const figures: Figure[] = [];
 for (const program of chosen) {
   console.log(`\n=== ${program.name}: ${program.what}`);
@@ -197,7 +204,7 @@ for (const program of chosen) {
   const others = watchOthers();
   const { baseline } = values;
   const seed = Number(values.seed);
-  await program.run({ servers: [MUNINN, ...peers], table, scale, seed, baseline, history });
+  await program.run({ servers: [MUNINN, ...peers], table, scale, seed, baseline, cortex, history });
   const percent = others();
   figures.push(...table.figures);
   console.log(`other programs took ${format(percent)} % of the machine meanwhile`);
@@ -222,7 +229,9 @@ function record(program: string, measured: readonly Figure[], othersPercent: num
   const page = withResults(readFileSync(PAGE, "utf8"), {
     program,
     figures: measured,
-    peerVersions: new Map(peers.map((kind) => [kind.name, Server.versionOf(kind)])),
+    peerVersions: new Map(
+      [...peers, ...(cortex ? [cortex] : [])].map((kind) => [kind.name, Server.versionOf(kind)]),
+    ),
     machine: `${cpus().length} × ${model}, ${Math.round(totalmem() / 2 ** 30)} GiB`,
     date: new Date().toISOString().slice(0, 10),
     othersPercent,

@@ -1,5 +1,5 @@
 /** Measures a list of panels on every server, and sets Muninn's CPU against a peer's. */
-import type { FigureTable } from "../figure.ts";
+import { type FigureTable, geometricMean } from "../figure.ts";
 import type { BenchContext } from "../programs/program.ts";
 import { baselineOf, MUNINN, PROMETHEUS, VICTORIA_METRICS } from "../servers/kinds.ts";
 import type { ServerKind } from "../servers/server.ts";
@@ -133,7 +133,7 @@ function addRatios(
     const ratios = measured.map(
       ({ values }) => (values.get(server) as number) / (values.get(peer.name) as number),
     );
-    const mean = Math.exp(ratios.reduce((sum, ratio) => sum + Math.log(ratio), 0) / ratios.length);
+    const mean = geometricMean(ratios);
     table.add(server, rowOf("mean", `geometric mean of ${ratios.length} queries`), mean);
     table.add(server, rowOf("worst", "worst query"), Math.max(...ratios));
   }

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import { must } from "../../src/base/assert.ts";
-import { type FigureTable, type Row, timesPeers } from "../figure.ts";
+import { type FigureTable, geometricMean, type Row, timesPeers } from "../figure.ts";
 import { buildLoad, type Load } from "../loadgen/load.ts";
 import { send } from "../loadgen/sender.ts";
 import { Cluster } from "../servers/cluster.ts";
@@ -39,7 +39,7 @@ interface Workload {
 export const manySeries: BenchProgram = {
   name: "many-series",
   what: "dashboard and rule queries over 100,000 series",
-  run: (context) => besidePeers(context, hour("many", context.scale)),
+  run: (context) => besidePeers(context, hourOfSeries("many", context.scale)),
 };
 
 export const manySeriesMillion: BenchProgram = {
@@ -60,7 +60,7 @@ export const manySeriesReplicas: BenchProgram = {
   name: "many-series-replicas",
   what: "the queries of many-series through a querier and three ingesters",
   async run({ table, scale }: BenchContext) {
-    const workload = hour("replicas", scale);
+    const workload = hourOfSeries("replicas", scale);
     await using cluster = await Cluster.start();
     await send(workload.load, { url: cluster.writeUrl, tenant: MUNINN.tenant, inStep: true });
     await expectSeries(cluster, workload.load);
@@ -74,7 +74,7 @@ export const manySeriesReplicas: BenchProgram = {
   },
 };
 
-function hour(prefix: string, scale: number): Workload {
+export function hourOfSeries(prefix: string, scale: number): Workload {
   const load = loadOf(scaled(100_000, scale, 1000), 240);
   return { prefix, load, queries: MANY_SERIES_QUERIES, batches: 3, scale, expected: new Map() };
 }
@@ -128,7 +128,7 @@ async function besidePeers({ servers, table }: BenchContext, workload: Workload)
   if (peers.length > 0) addRatios(table, prefix, ours, peers);
 }
 
-async function measureAll(server: Queried, workload: Workload): Promise<number[]> {
+export async function measureAll(server: Queried, workload: Workload): Promise<number[]> {
   const { queries, load, expected } = workload;
   const cpuMs: number[] = [];
   for (const query of queries) {
@@ -165,7 +165,7 @@ function addRatios(
     const ratios = measured.map(
       (cpuMs, i) => cpuMs / Math.min(...peers.map((peer) => peer[i] as number)),
     );
-    const mean = Math.exp(ratios.reduce((sum, ratio) => sum + Math.log(ratio), 0) / ratios.length);
+    const mean = geometricMean(ratios);
     const what = `CPU ${SOURCES[source].what} ÷ the better peer's`;
     const id = `${prefix}-${source}`;
     const { budget } = SOURCES[source];

@@ -11,12 +11,12 @@ import { realisticLoad } from "./loads.ts";
 import type { BenchContext, BenchProgram } from "./program.ts";
 
 const SAMPLES_PER_SECOND = 50_000;
-const ROUNDS = 40;
+export const ORDINARY_ROUNDS = 40;
 /** Fractions of the rounds. A saturated and then a paced warm-up create the series and compile the code. */
 const SATURATED_END = 0.75;
 const WARM_UP_END = 0.83;
 const IDLE_MS = 5000;
-const FLAGS = [
+export const ORDINARY_FLAGS = [
   // All processes share this machine, and the first round creates every series at once.
   "-distributor.remote-timeout=1m",
   // The comparison that follows a start would fall into the measured phase by chance.
@@ -54,7 +54,7 @@ export const ordinaryLoad: BenchProgram = {
   name: "ordinary-load",
   what: "realistic senders at 50,000 samples a second: one process, three members, 3 and 12 ingesters",
   async run({ servers, table, scale }: BenchContext) {
-    const load = realisticLoad(scale, ROUNDS);
+    const load = realisticLoad(scale, ORDINARY_ROUNDS);
     const report = (name: string, { cpuPerMillion, latenciesMs }: Cost): void => {
       table.add(name, MEMBERS, cpuPerMillion);
       table.add(name, P50, quantile(latenciesMs, 0.5));
@@ -68,7 +68,7 @@ export const ordinaryLoad: BenchProgram = {
       if (kind !== MUNINN) peers.set(kind.name, cost);
     }
     {
-      await using cluster = await Cluster.start({ members: 3, flags: FLAGS });
+      await using cluster = await Cluster.start({ members: 3, flags: ORDINARY_FLAGS });
       report(MUNINN.name, await costOf(load, cluster, cluster.writeUrls));
       for (const [name, cost] of peers) report(name, cost);
       const [before, idleMs] = [cluster.cpuSeconds(), IDLE_MS * Math.min(1, Math.sqrt(scale))];
@@ -77,7 +77,7 @@ export const ordinaryLoad: BenchProgram = {
     }
     const costs = [];
     for (const ingesters of scale < 0.1 ? [3, 4] : [3, 12]) {
-      await using cluster = await Cluster.start({ ingesters, flags: FLAGS });
+      await using cluster = await Cluster.start({ ingesters, flags: ORDINARY_FLAGS });
       const { cpuPerMillion } = await costOf(load, cluster, cluster.writeUrl);
       table.add(MUNINN.name, { id: `ordinary-cpu-${ingesters}`, unit: "CPU-s" }, cpuPerMillion);
       costs.push(cpuPerMillion);
@@ -91,9 +91,9 @@ interface Cost {
   readonly latenciesMs: Float64Array;
 }
 
-async function costOf(
+export async function costOf(
   load: Load,
-  server: Server | Cluster,
+  server: Pick<Server, "kind" | "api" | "cpuSeconds">,
   url: SendOptions["url"],
 ): Promise<Cost> {
   const target = { url, tenant: server.kind.tenant, inStep: true };

@@ -11,6 +11,8 @@ export interface BenchContext {
   readonly seed?: number;
   /** A checkout of another revision, built, for programs that measure a change beside it. */
   readonly baseline?: string | undefined;
+  /** The peer of `three-replicas`, if its program was given. */
+  readonly cortex?: ServerKind | undefined;
   readonly history?: HistoryOptions;
 }
 

@@ -202,6 +202,11 @@ export class Cluster implements AsyncDisposable {
     return this.targets("distributor").map(({ url }) => url + this.kind.writePath);
   }
 
+  /** Of the process that takes the queries. */
+  get url(): string {
+    return must(this.targets("querier")[0], "a querier").url;
+  }
+
   get api(): Api {
     return this.apiOf(must(this.targets("querier")[0], "a querier"));
   }
