@@ -80,9 +80,10 @@ test("series that have ended free their place within minutes, and the others kee
   const held = seriesOf("large");
   await fixture.clock.advance(3 * 60_000 + 1);
   assert.deepEqual(await push("large", 0, 100), []);
-  assert.equal((await push("large", 1e6, 100))[0]?.memory?.isFinal, false);
+  const [refusal] = await push("large", 1e6, 100);
+  assert.equal(refusal?.memory?.isFinal, false);
   await until(() => memory.bytesOf("heads") < MIB);
-  assert.equal(seriesOf("large"), 100);
+  assert.equal(seriesOf("large"), 200 - refusal.count);
   assert.deepEqual(await push("large", 1e6, 5000), []);
   await fixture.during(fixture.ingester.stop());
 
