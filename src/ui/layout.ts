@@ -110,14 +110,15 @@ ${[...(isLive ? ["live.js"] : []), ...scripts].map(
 function navigation(frame: PageFrame, request: FastifyRequest): Html[] {
   const { pathPrefix, ringPath, blocksPath, hasQueries, hasRules, hasCardinality } = frame;
   const { seesAll, caller } = request;
-  const isTeam = seesAll || (caller?.scopes.has("read") ?? true);
+  const mayRead = caller?.scopes.has("read") ?? true;
+  const isTeam = seesAll || mayRead;
   const isWholeTeam = isTeam && !isRestricted(request);
   const tenantsText = hasSeveralTenants(request) ? "Tenants" : "Tenant";
   const links: readonly (readonly [string | undefined, string, isShown: boolean | undefined])[] = [
     ["/", "Explore", isTeam && frame.hasExplore],
     [ACTIVE_PATH, "Queries", isTeam && hasQueries],
     [RULES_PATH, "Rules", isWholeTeam && hasRules],
-    [CARDINALITY_PATH, "Cardinality", isTeam && hasCardinality],
+    [CARDINALITY_PATH, "Cardinality", mayRead && hasCardinality],
     ["/status", "Status", seesAll],
     [ringPath, "Ring", seesAll],
     [blocksPath, "Blocks", seesAll],

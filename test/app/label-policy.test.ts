@@ -14,10 +14,11 @@ const API = "/prometheus/api/v1";
 const POLICY = "x-prom-label-policy";
 const TEAM = { name: "team", tenants: ["t"], scopes: ["read"], selectors: ['{ns=~"a|b"}'] };
 const OWNER = { name: "owner", tenants: ["*"], scopes: ["read", "write", "rules", "admin"] };
+const ADMIN = { name: "admin", tenants: ["*"], scopes: ["admin"] };
 
 async function startApp({ multitenancyEnabled = true, limits = defaultConfig().limits } = {}) {
   const disk = new MemoryFileSystem();
-  await disk.writeFileAtomic("/credentials.yaml", credentialsFile([TEAM, OWNER]));
+  await disk.writeFileAtomic("/credentials.yaml", credentialsFile([TEAM, OWNER, ADMIN]));
   const auth = {
     ...defaultConfig().auth,
     credentialsFile: "/credentials.yaml",
@@ -134,6 +135,21 @@ test("a page refuses a header that is for another tenant, also without X-Scope-O
     }
     await stop();
   }
+});
+
+test("an operator is offered only pages that open, also after an error", async () => {
+  const { server, clock, stop } = await startApp();
+  for (const own of [{ ...bearer("owner"), [POLICY]: "t:{ns=%22a%22}" }, bearer("admin")]) {
+    const headers = { ...own, accept: "text/html" };
+    const open = (url: string) => during(clock, server.app.inject({ url, headers }));
+    for (const url of ["/queries", "/nothing", "/cardinality?tenant=other"]) {
+      const [navigation = ""] = /<nav>.*<\/nav>/.exec((await open(url)).body) ?? [];
+      const paths = [...navigation.matchAll(/href="\.(.*?)"/g)].map(([, path = ""]) => path);
+      assert.ok(paths.includes("/queries"), url);
+      for (const path of paths) assert.notEqual((await open(path)).statusCode, 403, url + path);
+    }
+  }
+  await stop();
 });
 
 test("a restricted request is not shown the limits that name others' series or queries", async () => {
