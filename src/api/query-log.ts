@@ -1,8 +1,10 @@
 /** Query stats for the `Server-Timing` header and the log. */
+
 import type { FastifyRequest } from "fastify";
 import { errorMessage, OpError } from "../base/errors.ts";
 import { routeName } from "../http/route-names.ts";
 import { type QueryStats, resolutionTexts } from "../query/stats.ts";
+import { shownTenant } from "../query/tenants.ts";
 import type { QueryWindow } from "../query/window.ts";
 import type { QueryCaller } from "../rpc/calls/queries.ts";
 import type { Call } from "./api-route.ts";
@@ -46,7 +48,7 @@ export function statsFields(
 ): Record<string, unknown> {
   const fields: Record<string, unknown> = {
     component: "query-frontend",
-    user: tenant,
+    user: shownTenant(tenant),
     method: http.method,
     path: url,
     route_name: routeName(url),
@@ -113,7 +115,7 @@ export function finishedQuery(
 ): FinishedQuery | undefined {
   if (request === undefined) return undefined;
   return {
-    tenant,
+    tenant: shownTenant(tenant),
     caller,
     request,
     endedAtMs,

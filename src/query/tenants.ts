@@ -11,6 +11,11 @@ export function tenantsOf(name: string): readonly string[] {
   return [...new Set(name.split(SEPARATOR))];
 }
 
+/** For people: a single tenant is named twice to be federated, and shown once. */
+export function shownTenant(name: string): string {
+  return isFederated(name) ? tenantsOf(name).join(SEPARATOR) : name;
+}
+
 export function isFederated(name: string): boolean {
   return name.includes(SEPARATOR);
 }

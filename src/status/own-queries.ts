@@ -4,7 +4,7 @@ import type { QueryOverview } from "../api/api-server.ts";
 import { shortened } from "../api/query-caller.ts";
 import { type KnownQuery, QUERY_HISTORY_DEFAULTS } from "../api/query-history.ts";
 import type { Clock } from "../base/clock.ts";
-import { ownsAll } from "../query/tenants.ts";
+import { ownsAll, shownTenant } from "../query/tenants.ts";
 import type {
   MemberQueries,
   QueryCaller,
@@ -57,7 +57,7 @@ function runningQuery({ call, ...query }: ActiveQuery): RunningQuery {
   const text = shortened(request?.query ?? "", QUERY_HISTORY_DEFAULTS.textMaxCharacters);
   return {
     ...query,
-    tenant,
+    tenant: shownTenant(tenant),
     request: request && {
       query: text,
       startMs: request.startMs,

@@ -116,6 +116,9 @@ test("* is the tenants of the credential [slow]", async () => {
   assert.deepEqual(await tenantsIn(fixture, QUERY, bearer("all")), ["*", "a", "b", "c"]);
   assert.deepEqual(await tenantsIn(fixture, QUERY, bearer("two")), ["a", "c"]);
   assert.deepEqual(await tenantsIn(fixture, QUERY, bearer("one")), ["b"]);
+  const own = { ...bearer("one"), accept: "application/json" };
+  const recorded = await ask(fixture, { url: "/queries/statistics?tenant=b", headers: own });
+  assert.match(recorded.body, /"tenant":"b"/);
   const statistics = {
     url: "/prometheus/api/v1/user_stats",
     headers: { ...ANY, ...bearer("one") },

@@ -192,3 +192,12 @@ test("a query leads to its plan, and to the line that blocks it", async () => {
 function plain(text: string): string {
   return text.replaceAll("&quot;", '"').replaceAll("&#39;", "'").replaceAll("&amp;", "&");
 }
+
+test("a query across tenants names each once, and is blocked under one of them", async () => {
+  const queries = fakeQueries();
+  queries.ask("a|a", "up");
+  queries.remember("a|b", "up", 1);
+  const { app } = clusterPages({}, { queries }).server;
+  assert.match((await app.inject({ url: "/queries" })).body, /<td>a<\/td>/);
+  assert.match((await app.inject({ url: "/queries/statistics" })).body, /overrides: a: blocked/);
+});

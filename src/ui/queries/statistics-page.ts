@@ -9,6 +9,7 @@ import {
 } from "../../api/query-history.ts";
 import { wantsJson } from "../../http/accept.ts";
 import { requestParameters } from "../../http/parameters.ts";
+import { tenantsOf } from "../../query/tenants.ts";
 import {
   formatAgo,
   formatBytes,
@@ -211,9 +212,11 @@ function shapeColumns({ frame, isOperator, nowMs }: StatisticsPageData): Column<
 }
 
 function blockingHelp(shown: ShownQuery): Html {
+  // Any one of its tenants blocks a query across several.
+  const [tenant] = tenantsOf(shown.tenant);
   const help = shown.isShortened
     ? html`The expression is too long to be stored. Block it with a regular expression that matches its beginning.`
-    : html`Under <code>overrides: ${shown.tenant}: blocked_queries:</code> in the runtime configuration:<pre>${blockingRule(shown)}</pre>`;
+    : html`Under <code>overrides: ${tenant}: blocked_queries:</code> in the runtime configuration:<pre>${blockingRule(shown)}</pre>`;
   return html`<details data-key="block"><summary>Block it</summary>${help}</details>`;
 }
 
