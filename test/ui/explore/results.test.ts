@@ -160,6 +160,15 @@ test("the last step joins its series, and the cap holds for both responses toget
   assert.match(warnings.join(), /more than 2 series, which is Explore's cap.*late/);
 });
 
+test("a graph whose steps were cached shows what its newest point cost", () => {
+  const answer = (totalQueryableSamples: number, execTotalTime: number) => {
+    const stats = { samples: { totalQueryableSamples }, timings: { execTotalTime } };
+    return { data: { resultType: "matrix" as const, result: [], stats } };
+  };
+  const { stats = {} } = withLastStep(answer(0, 0), answer(2, 0.012)).data;
+  assert.equal(summaryText(2, stats), "2 series · 2 samples read · 12 ms");
+});
+
 test("an exemplar belongs to its query's line that agrees with its series", () => {
   const of = (job: string) => ({
     seriesLabels: { __name__: "wait_bucket", job, le: "1" },

@@ -27,7 +27,7 @@ export async function fetchExemplars(
       try {
         const { data, warnings = [] } = await client.exemplars(text, window, signal);
         ofQuery.set(at, data);
-        return warnings.map((warning) => `${prefix}Exemplars may be missing: ${warning}`);
+        return warnings.map((warning) => `${prefix}Warning about exemplars: ${warning}`);
       } catch (error) {
         return [`${prefix}No exemplars are shown: ${(error as Error).message}`];
       }

@@ -2,7 +2,7 @@
 import { formatCount } from "../../format.ts";
 import type { Answered, MatrixSeries, QueryAnswer, Result } from "./answers.ts";
 import { seriesText } from "./labels.ts";
-import { withSamplesOf } from "./statistics.ts";
+import { withCostOf } from "./statistics.ts";
 
 export interface Cap {
   readonly name: string;
@@ -56,7 +56,7 @@ export function withLastStep(
     data: {
       resultType: "matrix",
       result: [...all.values()],
-      stats: withSamplesOf(steps.data.stats, last.data.stats),
+      stats: withCostOf(steps.data.stats, last.data.stats),
     },
     warnings: both("warnings"),
     infos: both("infos"),

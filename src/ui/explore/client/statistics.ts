@@ -29,12 +29,22 @@ interface FetchedPart {
 
 export type Row = readonly [what: string, value: string];
 
-/** Of a result from two requests: the samples that both read, and otherwise the figures of the first. */
-export function withSamplesOf(first: Statistics = {}, second: Statistics = {}): Statistics {
-  const more = second.samples?.totalQueryableSamples ?? 0;
-  if (more === 0) return first;
-  const totalQueryableSamples = (first.samples?.totalQueryableSamples ?? 0) + more;
-  return { ...first, samples: { ...first.samples, totalQueryableSamples } };
+/** Of a result from two requests: the samples and times of both, and otherwise the figures of the first. */
+export function withCostOf(first: Statistics = {}, second: Statistics = {}): Statistics {
+  const { totalQueryableSamples = 0 } = second.samples ?? {};
+  return {
+    ...first,
+    ...(first.samples && { samples: added(first.samples, { totalQueryableSamples }) }),
+    ...(first.timings && { timings: added(first.timings, second.timings) }),
+  };
+}
+
+type Figures = Readonly<Record<string, number>>;
+
+function added(first: Figures, more: Figures = {}): Figures {
+  return Object.fromEntries(
+    Object.entries(first).map(([name, value]) => [name, value + (more[name] ?? 0)]),
+  );
 }
 
 export function seriesCountText(count: number, isCut: boolean): string {
@@ -81,7 +91,8 @@ export function statisticsRows({ samples, timings, storage, ...frontend }: Stati
     row(
       "From object storage",
       bucketRead,
-      ({ requests = 0, bytes = 0 }) => `${formatCount(requests)} requests, ${formatBytes(bytes)}`,
+      ({ requests = 0, bytes = 0 }) =>
+        `${formatNumberOf(requests, "request", "requests")}, ${formatBytes(bytes)}`,
     ),
   ].flat();
 }
@@ -94,11 +105,11 @@ function cachedText({
   hitSteps = 0,
   missSteps = 0,
 }: NonNullable<Statistics["resultsCache"]>): string {
-  return `${formatCount(hitSteps)} of ${formatCount(hitSteps + missSteps)} steps`;
+  return `${formatCount(hitSteps)} of ${formatNumberOf(hitSteps + missSteps, "step", "steps")}`;
 }
 
 function fetchedText({ series = 0, chunks = 0, chunkBytes = 0 }: FetchedPart): string {
-  return `${formatCount(series)} series, ${formatCount(chunks)} chunks, ${formatBytes(chunkBytes)}`;
+  return `${formatCount(series)} series, ${formatNumberOf(chunks, "chunk", "chunks")}, ${formatBytes(chunkBytes)}`;
 }
 
 export function milliseconds(seconds: number): string {
