@@ -256,7 +256,7 @@ describe("data safety", { concurrency: true, skip: unlessInstalled("promtool") }
     const [, id] = /series deletion (\w{26})/.exec(await site.tool("dry-run", "series")) ?? [];
     assert.match(await site.tool("restore", "series", `--series-deletion=${id}`), /abandoned/);
     assert.match(await site.tool("restore", "blocks"), new RegExp(`${ulid}: restored`));
-    assert.match(await site.tool("restore", "whole"), /restored with 1 blocks/);
+    assert.match(await site.tool("restore", "whole"), /restored with 1 block$/m);
     await rounds(muninn);
     await expectEach({ blocks: 120, series: 120, whole: 120 });
   });

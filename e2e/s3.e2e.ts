@@ -98,7 +98,7 @@ describe("S3", { skip: unlessInstalled(...S3_PROGRAMS) }, () => {
       runTool("bucket", ...words, ...server.flags("tool"));
     assert.match((await tool("ls")).output, /^team +1 /m);
     assert.match((await tool("inspect", "team", ulid)).output, /^samples +300$/m);
-    assert.match((await tool("verify", "--deep")).output, /^ok: 1 blocks/m);
+    assert.match((await tool("verify", "--deep")).output, /^ok: 1 block of /m);
     const before = await tool("lifecycle");
     assert.equal(before.code, 1);
     assert.match(before.output, /no rule moves old blocks/);

@@ -172,13 +172,13 @@ class Rig {
 
 test("stale markers do not depend on where steps end, also after an evaluation over the limit [slow]", async () => {
   for (const [options, blocks] of [
-    [{}, 1],
-    [SMALL_STEPS, 4],
+    [{}, "1 block"],
+    [SMALL_STEPS, "4 blocks"],
   ] as const) {
     const rig = new Rig(options);
     await rig.store([RULE], { limit: 2 });
     rig.script = (minute) => pods(...(["ab", "b", "abc", "c", "ac"][minute]?.split("") ?? []));
-    const report = new RegExp(`1 evaluations of rules failed[^]*6 samples in ${blocks} blocks`);
+    const report = new RegExp(`1 evaluations of rules failed[^]*6 samples in ${blocks}\\.`);
     await rig.run(0, report, "--allow-gaps");
     assert.deepEqual(await rig.stored(), { a: "01-4", b: "013-", c: "34" });
   }

@@ -117,7 +117,7 @@ test("verify accepts a block whose chunks are outside its declared time range", 
   const key = `team/${FIRST}/meta.json`;
   const meta = JSON.parse(new TextDecoder().decode(await bucket.get(key, 9999)));
   await bucket.put(key, Buffer.from(JSON.stringify({ ...meta, minTime: 5000, maxTime: 6000 })));
-  assert.match((await run("verify", "team", "--deep")).out, /^ok: 2 blocks/m);
+  assert.match((await run("verify", "team", "--deep")).out, /^ok: 2 blocks of 1 tenant$/m);
 });
 
 test("words that make no sense are refused", async () => {

@@ -5,7 +5,9 @@
  * restored do not. Nothing may be deleted by its age: that of an object counts from its upload, which compaction renews, and the files of
  * a block would go one after the other. Old versions and parts of uploads that were given up are waste.
  */
+
 import type { LifecycleRule } from "@aws-sdk/client-s3";
+import { formatNumberOf } from "../../../ui/format.ts";
 
 /** The name that the rule has in the blueprint: whoever has applied it by hand has it already. */
 const RULE_ID = "ArchiveHistoricalTelemetryToGlacier";
@@ -83,7 +85,7 @@ function breakages(rule: LifecycleRule): LifecycleFinding[] {
 function whenText(days: number | undefined, date: Date | undefined): string {
   return days === undefined
     ? `on ${date?.toISOString().slice(0, 10)}`
-    : `${days} days after upload`;
+    : `${formatNumberOf(days, "day", "days")} after upload`;
 }
 
 /** Our objects have no tags. */

@@ -1,4 +1,5 @@
 /** `muninn tool bucket lifecycle`: prints, checks and writes the S3 rules that make years of data cheap. */
+import { formatNumberOf } from "../../../ui/format.ts";
 import { CommandError, type CommandMachine, EXIT, type ExitCode } from "../../command.ts";
 import { harmless } from "../table.ts";
 import type { BucketArguments } from "./bucket-arguments.ts";
@@ -27,7 +28,7 @@ export async function lifecycle(
     if (apply) {
       await rules.write(withWantedRule(now, place));
       now = await rules.read();
-      out(`written; the bucket has ${now.length} rules`);
+      out(`written; the bucket has ${formatNumberOf(now.length, "rule", "rules")}`);
     }
     const findings = lifecycleFindings(now, place);
     for (const { kind, text } of findings) out(`problem (${kind}): ${harmless(text)}`);

@@ -12,6 +12,7 @@ import { missingFile } from "../../../compactor/inventory.ts";
 import { dayCopiesOf, pendingLosses } from "../../../compactor/plan/day-copies.ts";
 import { hasBeenThrough } from "../../../compactor/plan/hints.ts";
 import type { Review, TenantReview } from "../../../compactor/review.ts";
+import { formatNumberOf } from "../../../ui/format.ts";
 import { CommandError, type CommandMachine, EXIT, type ExitCode } from "../../command.ts";
 import { harmless } from "../table.ts";
 import type { BucketArguments } from "./bucket-arguments.ts";
@@ -58,7 +59,10 @@ export async function restore(
         `${tenant}: not restored: its deletion mark changed meanwhile; if a compactor has begun to delete its blocks, the rest will go too`,
       );
     }
-    if (gone.length > 0) return refuse(`${tenant}: unmarked, but ${gone.length} blocks are gone`);
+    if (gone.length > 0)
+      return refuse(
+        `${tenant}: unmarked, but it has lost ${formatNumberOf(gone.length, "block", "blocks")}`,
+      );
     const isErased = await wasErased(storage.bucket, tenant, requestedAtMs || undefined);
     if (isErased) {
       err(
@@ -71,8 +75,11 @@ export async function restore(
         `${tenant}: unmarked, but queries cannot read the blocks behind these links until their targets are back`,
       );
     }
-    if (isErased) return refuse(`${tenant}: unmarked, but only its ${left.size} blocks are back`);
-    out(`${tenant}: restored with ${found.blocks.length} blocks`);
+    if (isErased)
+      return refuse(
+        `${tenant}: unmarked, but nothing is back except its ${formatNumberOf(left.size, "block", "blocks")}`,
+      );
+    out(`${tenant}: restored with ${formatNumberOf(found.blocks.length, "block", "blocks")}`);
     return EXIT.ok;
   }
   // A cleanup forgets these as soon as the request is abandoned.

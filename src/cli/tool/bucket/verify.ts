@@ -11,6 +11,7 @@ import { verifyOpenBlock } from "../../../compactor/jobs/verify-block.ts";
 import type { Bucket } from "../../../objstore/bucket.ts";
 import { TOMBSTONES_FILE } from "../../../tsdb/block/block-files.ts";
 import { META_MAX_BYTES, parseBlockMeta } from "../../../tsdb/block/block-meta-json.ts";
+import { formatNumberOf } from "../../../ui/format.ts";
 import { type CommandMachine, EXIT, type ExitCode } from "../../command.ts";
 import { age, harmless } from "../table.ts";
 import type { BucketArguments } from "./bucket-arguments.ts";
@@ -71,7 +72,10 @@ export async function verify(
   } else {
     for (const { kind, text } of problems) out(`problem (${kind}): ${harmless(text)}`);
     for (const { kind, text } of notes) out(`note (${kind}): ${harmless(text)}`);
-    if (problems.length === 0) out(`ok: ${blockCount} blocks of ${tenants.length} tenants`);
+    if (problems.length === 0)
+      out(
+        `ok: ${formatNumberOf(blockCount, "block", "blocks")} of ${formatNumberOf(tenants.length, "tenant", "tenants")}`,
+      );
   }
   return problems.length === 0 ? EXIT.ok : EXIT.refused;
 }

@@ -1,6 +1,8 @@
 /** `muninn tool ring verify`: status 1 and the reasons if something is wrong. Every member that is named is asked. */
+
 import { pushAll } from "../../../base/arrays.ts";
 import { errorMessage } from "../../../base/errors.ts";
+import { formatNumberOf } from "../../../ui/format.ts";
 import { type CommandMachine, EXIT, type ExitCode } from "../../command.ts";
 import { harmless } from "../table.ts";
 import { disagreements, type Finding, findingsOf } from "./findings.ts";
@@ -31,7 +33,8 @@ export async function verify(
     for (const { kind, text } of problems) out(`problem (${kind}): ${text}`);
     for (const { kind, text } of found.notes) out(`note (${kind}): ${text}`);
     const { length } = first.page.instances;
-    if (problems.length === 0) out(`ok: ${length} instances in the ${ring} ring`);
+    if (problems.length === 0)
+      out(`ok: ${formatNumberOf(length, "instance", "instances")} in the ${ring} ring`);
   }
   return problems.length === 0 ? EXIT.ok : EXIT.refused;
 }

@@ -16,6 +16,7 @@ import {
 } from "../../../ruler/backfill/protocol.ts";
 import type { HttpAnswer, HttpClient } from "../../../sys/http-client.ts";
 import { discardFile } from "../../../tsdb/data-remover.ts";
+import { formatNumberOf } from "../../../ui/format.ts";
 import { CommandError, type CommandMachine, EXIT, type ExitCode } from "../../command.ts";
 import { refusal } from "./rules-client.ts";
 
@@ -146,7 +147,9 @@ export class Backfill {
     if (samples === 0) err("warning: the rules returned no series in this range");
     if (this.#job.request.dry_run) return out(`Would write ${samples} samples.`);
     const when = visibleInMs === 0 ? "now" : `within ${formatDuration(visibleInMs)}`;
-    out(`Wrote ${samples} samples in ${blocks} blocks. Queries see them ${when}.`);
+    out(
+      `Wrote ${samples} samples in ${formatNumberOf(blocks, "block", "blocks")}. Queries see them ${when}.`,
+    );
   }
 
   async #step(cursor: State["cursor"] | undefined): Promise<BackfillResponse> {
