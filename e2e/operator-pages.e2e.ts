@@ -137,6 +137,28 @@ describe("the operator's pages behind a proxy", { skip: unlessBrowser }, () => {
       assert.equal(await page.evaluate("document.documentElement.scrollWidth"), 390);
     }));
 
+  test("a long tenant name hides no column, and widens no page on a phone", () =>
+    visit("/status", async (page) => {
+      const tenant = "z".repeat(150);
+      await muninn.push(tenant, pods(101));
+      await muninn.request("/prometheus/api/v1/query?query=up", { tenant });
+      for (const path of [
+        "/ingester/tenants",
+        "/queries/statistics",
+        "/ruler/rules",
+        "/cardinality",
+      ]) {
+        for (const url of [path, `${path}?tenant=${tenant}`]) {
+          await page.setViewportSize({ width: 1280, height: 900 });
+          await page.goto(base + url);
+          const cut = `[...document.querySelectorAll(".scroll")].filter((one) => one.scrollWidth > one.clientWidth).length`;
+          assert.equal(await page.evaluate(cut), 0, url);
+          await page.setViewportSize({ width: 390, height: 800 });
+          assert.equal(await page.evaluate("document.documentElement.scrollWidth"), 390, url);
+        }
+      }
+    }));
+
   test("a form is sent, and its redirect followed, below the path", () =>
     visit("/memberlist", async (page) => {
       await keepScreenshot(page, "memberlist", true);

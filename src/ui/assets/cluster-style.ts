@@ -21,7 +21,8 @@ main[data-stale] .verdict { display: none; }
 main[data-stale] > :not(.stale) { filter: grayscale(1); }
 button, .button { font: inherit; font-size: .87rem; line-height: 1.3; color: var(--text); background: var(--card);
   border: 1px solid var(--line); border-radius: .45rem; padding: .22rem .65rem; cursor: pointer; text-decoration: none;
-  display: inline-block; white-space: nowrap; }
+  display: inline-block; white-space: nowrap; max-width: 100%; }
+.lists .button { white-space: normal; }
 main a.button { color: var(--text); }
 button:hover, .button:hover { border-color: var(--accent); text-decoration: none; }
 .button.danger { background: var(--bad); border-color: var(--bad); color: var(--card); }
@@ -40,7 +41,6 @@ th[aria-sort="descending"] a::after { content: " ▼" / ""; font-size: .7em; }
 tbody tr[data-instance]:hover td, tr[data-lit] td { background: color-mix(in srgb, var(--accent) 10%, transparent); }
 td, th { padding-left: .4rem; padding-right: .4rem; }
 td.name { white-space: normal; overflow-wrap: anywhere; min-width: 9rem; }
-h1 { overflow-wrap: anywhere; }
 td.long { white-space: normal; overflow-wrap: anywhere; min-width: 14rem; }
 
 .verdict { display: flex; gap: 1rem; align-items: flex-start; border-left: 4px solid var(--good); }
@@ -95,7 +95,7 @@ svg.bar rect { fill: var(--accent); }
 svg.bar.warn rect { fill: var(--warn); } svg.bar.bad rect { fill: var(--bad); }
 .checks { grid-template-columns: repeat(auto-fit, minmax(16rem, 1fr)); overflow-wrap: anywhere; }
 .rejections td { vertical-align: top; white-space: normal; }
-.rejections td:first-child { white-space: nowrap; }
+.rejections td:first-child:not(.name) { white-space: nowrap; }
 .advice-cell { white-space: normal; overflow-wrap: anywhere; min-width: 17rem; }
 .rejections summary { font-size: .87rem; cursor: pointer; }
 .bounded { max-height: 20.9rem; overflow: auto; }

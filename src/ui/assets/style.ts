@@ -15,7 +15,7 @@ export const STYLE = `
 :root[data-scheme="light"] { color-scheme: light; }
 :root[data-scheme="dark"] { color-scheme: dark; }
 * { box-sizing: border-box; }
-body { margin: 0; background: var(--back); color: var(--text);
+body { margin: 0; background: var(--back); color: var(--text); overflow-wrap: break-word;
   font: 15px/1.55 system-ui, -apple-system, "Segoe UI", Roboto, sans-serif; }
 header, main, footer { max-width: 62rem; margin: 0 auto; padding: 0 1.25rem; }
 header { display: flex; align-items: center; gap: .8rem; padding-top: 1.6rem; padding-bottom: 1.1rem; }

@@ -8,6 +8,7 @@ import {
 } from "../format.ts";
 import { type Html, html } from "../html.ts";
 import { CARDINALITY_PATH } from "../paths.ts";
+import { nameClass } from "../sorted-table.ts";
 import type { ClusterRejection, ClusterRejections, HealthSource, RejectionView } from "../views.ts";
 import { adviceFor } from "./rejection-advice.ts";
 
@@ -67,7 +68,7 @@ function row(rejection: ClusterRejection, data: RejectionsData): Html {
     series === ""
       ? html`${message}`
       : html`<code>${series}</code><details><summary class="soft">Response to the sender</summary>${message}</details>`;
-  return html`<tr data-key="${tenant} ${reason}"><td>${tenantLink(tenant)}</td><td>${reason}</td>
+  return html`<tr data-key="${tenant} ${reason}"><td class="${nameClass(tenant)}">${tenantLink(tenant)}</td><td>${reason}</td>
 <td class="amount">${amount}<br><span class="soft" title="Counted since ${formatTime(firstMs)}">${formatAgo(data.health.nowMs() - lastMs)}${where}</span></td>
 <td class="long" data-title="Example">${example}</td><td class="advice-cell" data-title="What to change">${advice(rejection, data)}</td></tr>`;
 }
