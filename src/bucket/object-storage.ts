@@ -160,7 +160,7 @@ export class ObjectStorage {
     const notice =
       problem === undefined
         ? undefined
-        : `object storage (${this.#bucket.name}) cannot be used: ${cause}. Samples are accepted and stored locally until it recovers. If this lasts, check ${this.#suspects}`;
+        : `object storage (${this.#bucket.name}) cannot be used: ${cause}. Ingesters keep new samples on their disks until it recovers. If this lasts, check ${this.#suspects}`;
     if (notice === this.#notice) return;
     this.#notice = notice;
     if (notice === undefined) this.#logger.info({}, `${this.#bucket.name} can be used again`);

@@ -10,8 +10,15 @@ const OTHER_SIGNAL = /\/v1\/(?:traces|logs)$/;
 const WRITE_PATH = /\/(?:write|push|receive)$|^\/insert\/[^/]+\/prometheus$/;
 /** VictoriaMetrics' cluster names the tenant in the path. */
 const TENANT_IN_PATH = /^\/insert\/[^/]+\//;
-/** Only a process of that role has these. */
-const ROLE_PATH = /^\/(compactor|store-gateway)\/(?:tenant|delete_tenant)/;
+/** Paths that a process of the role has, and the page that tells whether this one has them. */
+const ROLE_PATHS: readonly (readonly [role: string, paths: RegExp, page: string])[] = [
+  ["compactor", /^\/compactor\/(?:tenant|delete_tenant)/, "/compactor/tenants"],
+  ["store-gateway", /^\/store-gateway\/tenant/, "/store-gateway/tenants"],
+  ["distributor", /^\/distributor\/(?:ha_tracker|all_user_stats)$/, "/distributor/ha_tracker"],
+  ["querier", /^\/(?:graph|cardinality)$/, "/cardinality"],
+  ["querier", /^\/usage$/, "/usage"],
+  ["ruler", /^\/ruler\/rules$/, "/ruler/rules"],
+];
 
 export interface OwnPaths {
   readonly pathPrefix: string;
@@ -38,8 +45,9 @@ export function peerAdvice(asked: string, { pathPrefix, isServed }: OwnPaths): s
   if (path.endsWith("/-/reload")) {
     return "the runtime configuration, credentials and certificates are reloaded when their files change, or at once on SIGHUP";
   }
-  const role = ROLE_PATH.exec(path)?.[1];
-  if (role !== undefined && !isServed(`${pathPrefix}/${role}/tenants`)) {
+  const [role] =
+    ROLE_PATHS.find(([, paths, page]) => paths.test(path) && !isServed(pathPrefix + page)) ?? [];
+  if (role !== undefined) {
     return `this process is no ${role}: ask the HTTP port of one, which ${pathPrefix}/${role}/ring lists`;
   }
   if (path.endsWith("/-/quit")) return "stop the process with SIGTERM";

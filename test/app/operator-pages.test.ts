@@ -47,10 +47,17 @@ test("two ingesters and a distributor, of a cluster with three replicas [slow]",
   assert.match(forget, /It is alive\..* POST \/ingester\/shutdown/);
   const only = await textOf(distributor, "/distributor/ring?forget=10.0.0.3");
   assert.match(only, /leaves by itself.* No other distributor is healthy/);
-  assert.match(
-    await textOf(distributor, "/compactor/tenants"),
-    /is no compactor: .*\/compactor\/ring/,
-  );
+  for (const [node, url, role] of [
+    [distributor, "/compactor/tenants", "compactor"],
+    [distributor, "/store-gateway/tenant/a/blocks", "store-gateway"],
+    [distributor, "/graph?g0.expr=up", "querier"],
+    [distributor, "/cardinality", "querier"],
+    [distributor, "/ruler/rules", "ruler"],
+    [ingester, "/distributor/ha_tracker", "distributor"],
+  ] as const) {
+    assert.match(await textOf(node, url), new RegExp(`is no ${role}: .*/${role}/ring`));
+    assert.match(await textOf(node, `/${role}/ring`), /For JSON/);
+  }
   const members = await textOf(distributor, "/memberlist");
   assert.match(members, /Role Ingester Started Round.* 10.0.0.1-.* 10.0.0.2-.* 10.0.0.3-/);
   await during(clock, Promise.all(all.map(({ app }) => app.stop())));
@@ -67,7 +74,7 @@ test("the status page of an idle process checks the bucket, at most every 10 s [
   bucket.get = () => Promise.reject(new OpError("object-storage-unavailable", "it is down"));
   assert.match(await textOf(fixture, "/status"), /Bucket \(s3\) working/);
   await clock.advance(10_000);
-  assert.match(await textOf(fixture, "/status"), /Bucket \(s3\) failing/);
+  assert.match(await textOf(fixture, "/status"), /Ingesters keep .*Bucket \(s3\) failing/);
   await during(clock, app.stop());
 });
 

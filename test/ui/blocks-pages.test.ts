@@ -260,6 +260,11 @@ test("a tenant that could be another path is refused", async () => {
   }
 });
 
+test("a mistyped tenant gives the error page, with a way back", async () => {
+  const { body } = await ask("/compactor/tenant/a%20/planned_jobs", { accept: "text/html" });
+  assert.match(body, /role="alert">tenant ID .*Start page/s);
+});
+
 test("text from the bucket is shown as text", async () => {
   const evil = `"><script>alert(1)</script>`;
   const content = {

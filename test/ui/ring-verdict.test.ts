@@ -52,6 +52,7 @@ test("distributors only have to be there", () => {
   assert.equal(ringVerdict("distributor", ring.status()).tone, "good");
   ring.pass(200_000, ["d-2"]);
   assert.equal(ringVerdict("distributor", ring.status()).title, "1 of 2 distributors is unhealthy");
+  assert.match(ringVerdict("distributor", ring.status()).advice.join(), /^Start d-2\. /);
   ring.pass(200_000, ["d-1", "d-2"]);
   assert.equal(ringVerdict("distributor", ring.status()).tone, "bad");
 });

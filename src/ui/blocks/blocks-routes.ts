@@ -29,9 +29,10 @@ export function blocksHandler(frame: PageFrame, route: BlocksRoute): PageHandler
     } catch (error) {
       if (!(error instanceof OpError)) throw error;
       const { status, message } = answerFor(error);
-      void reply.code(status);
-      if (wantsJson(request)) return reply.send({ error: message });
-      return sendPage(reply, frame, {
+      if (wantsJson(request)) return reply.code(status).send({ error: message });
+      // The page waits only for what can recover.
+      if (status < 500) throw error;
+      return sendPage(reply.code(status), frame, {
         title: route.title,
         isLive: true,
         body: html`<h1>${route.title}</h1><section class="notice bad" role="alert">${message}</section>`,

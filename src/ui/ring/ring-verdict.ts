@@ -49,7 +49,7 @@ function presenceVerdict(name: string, { instances }: RingStatus): Verdict {
     advice: [
       name === "sidecar"
         ? "Queries that need them fail or warn. Restart them, or Forget those that are permanently gone."
-        : "Instances that are permanently gone are eventually forgotten automatically; Forget removes them now.",
+        : `Start ${formatSome(dead.map(({ id }) => id))}. Instances that are permanently gone are eventually forgotten automatically; Forget removes them now.`,
     ],
   };
 }
