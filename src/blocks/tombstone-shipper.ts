@@ -1,10 +1,9 @@
 /** Keeps the bucket up to date with deletions that Prometheus makes in blocks that are already uploaded. */
-import { isDeepStrictEqual } from "node:util";
 import type { FileSystem } from "../base/file-system.ts";
 import type { Logger } from "../base/logger.ts";
 import type { Bucket } from "../objstore/bucket.ts";
 import { TOMBSTONES_FILE } from "../tsdb/block/block-files.ts";
-import { formatTombstones, joinedRanges, parseTombstones } from "../tsdb/block/tombstones.ts";
+import { formatTombstones, parseTombstones } from "../tsdb/block/tombstones.ts";
 import { listBlockFiles } from "./block-listing.ts";
 import { localTombstones, readTombstones, tombstonesId } from "./bucket-tombstones.ts";
 import { blockFile, DELETION_MARK_FILE, META_FILE } from "./layout.ts";
@@ -65,22 +64,16 @@ export class TombstoneShipper {
     const remote = await listBlockFiles(bucket, tenant, ulid, signal);
     if (!remote.has(META_FILE) || remote.has(DELETION_MARK_FILE)) return this.warnNotApplied(ulid);
     const before = (await readTombstones(bucket, tenant, ulid))?.tombstones;
-    let hasMore = false;
     // The union, so that nothing that was deleted in the bucket comes back.
-    const after = new Map(before);
-    for (const [ref, ranges] of parseTombstones(await files.readFile(path), path)) {
-      const joined = joinedRanges([...(after.get(ref) ?? []), ...ranges]);
-      hasMore ||= !isDeepStrictEqual(after.get(ref), joined);
-      after.set(ref, joined);
-    }
-    if (before !== undefined && !hasMore) return;
+    const after = formatTombstones(parseTombstones(await files.readFile(path), path).with(before));
+    if (before !== undefined && Buffer.compare(formatTombstones(before), after) === 0) return;
     if (!(await this.#options.hasSameLabels(ulid, signal))) {
       return logger.warn(
         { user: tenant, block: ulid },
         "samples deleted from this local block remain in the bucket, where it has other external labels and may belong to another Prometheus: if they should go, delete them with /prometheus/api/v1/admin/tsdb/delete_series",
       );
     }
-    await bucket.put(blockFile(tenant, ulid, TOMBSTONES_FILE), formatTombstones(after), signal);
+    await bucket.put(blockFile(tenant, ulid, TOMBSTONES_FILE), after, signal);
     logger.info({ user: tenant, block: ulid }, "uploaded the tombstones of a block");
   }
 }

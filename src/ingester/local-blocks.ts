@@ -22,7 +22,11 @@ import type { Block } from "../tsdb/block/block.ts";
 import { CHUNKS_DIRECTORY, META_FILE, TOMBSTONES_FILE } from "../tsdb/block/block-files.ts";
 import type { BlockMeta } from "../tsdb/block/block-meta.ts";
 import { openLocalBlock, readTombstones } from "../tsdb/block/local-block.ts";
-import { formatTombstones, joinedRanges } from "../tsdb/block/tombstones.ts";
+import {
+  formatTombstones,
+  type SelectedRange,
+  StoredTombstones,
+} from "../tsdb/block/tombstones.ts";
 import type { BlockRemoval, DataRemover } from "../tsdb/data-remover.ts";
 import { type BlockFolder, DAMAGED, UNFINISHED } from "../tsdb/own-data.ts";
 import type { BlockInventory } from "./block-inventory.ts";
@@ -312,37 +316,47 @@ export class LocalBlocks {
     return held && (await this.#read(held, read));
   }
 
-  /** Durable, and applied to queries, when it resolves. */
-  addTombstones(ulid: string, deleted: readonly DeletedRange[]): Promise<void> {
-    return this.#changes.run(() => this.#addTombstones(ulid, deleted));
+  /** Durable, and applied to queries, when it resolves. False, and nothing changes, if the block would have more than `rangesMax` ranges. */
+  addTombstones(
+    ulid: string,
+    deleted: readonly DeletedRange[],
+    rangesMax = Infinity,
+  ): Promise<boolean> {
+    return this.#changes.run(() => this.#addTombstones(ulid, deleted, rangesMax));
   }
 
-  async #addTombstones(ulid: string, deleted: readonly DeletedRange[]): Promise<void> {
+  async #addTombstones(
+    ulid: string,
+    deleted: readonly DeletedRange[],
+    rangesMax: number,
+  ): Promise<boolean> {
     const held = this.#held.find((other) => other.ulid === ulid);
-    if (held === undefined) return;
-    const path = `${this.directory(ulid)}/${TOMBSTONES_FILE}`;
-    const tombstones = new Map(await readTombstones(this.#files, path));
+    if (held === undefined || deleted.length === 0) return true;
+    const before = await readTombstones(this.#files, `${this.directory(ulid)}/${TOMBSTONES_FILE}`);
+    let rangeCount = before?.rangeCount ?? 0;
+    const selected: SelectedRange[] = [];
     const ids = new Set<string>();
-    for (const range of deleted.filter((one) => overlaps(inclusive(held.block.meta), one))) {
-      // The series share it, since a deletion may select millions.
-      const added = [within(held.block.meta, range)];
-      for (const ref of await held.block.refs(range.matchers)) {
-        ids.add(range.id);
-        const known = tombstones.get(ref);
-        tombstones.set(ref, known === undefined ? added : joinedRanges([...known, ...added]));
-      }
+    for (const one of deleted.filter((range) => overlaps(inclusive(held.block.meta), range))) {
+      const refs = await held.block.refs(one.matchers);
+      if (refs.length === 0) continue;
+      rangeCount += refs.length;
+      if (rangeCount > rangesMax) return false;
+      selected.push({ refs, range: within(held.block.meta, one) });
+      ids.add(one.id);
     }
-    if (ids.size === 0) return;
+    if (ids.size === 0) return true;
+    const bytes = formatTombstones(StoredTombstones.of(selected).with(before));
     // A copy under the temporary name takes the block's place if that is found corrupt.
     for (const directory of [this.unfinishedDirectory(ulid), this.directory(ulid)]) {
       if (!(await this.#exists(directory))) continue;
-      await this.#remover.writeTombstones(this.#tenant, directory, formatTombstones(tombstones), {
+      await this.#remover.writeTombstones(this.#tenant, directory, bytes, {
         reason: "series-deleted",
         deletions: [...ids],
       });
     }
     await this.#open(ulid);
     await this.#release(held);
+    return true;
   }
 
   drop(ulid: string, why: BlockRemoval): Promise<void> {

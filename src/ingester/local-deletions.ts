@@ -11,6 +11,7 @@ import { CorruptionError, OpError } from "../base/errors.ts";
 import type { FileSystem } from "../base/file-system.ts";
 import type { Logger } from "../base/logger.ts";
 import { mapConcurrently } from "../base/map-concurrently.ts";
+import type { ProcessMemory } from "../base/process-memory.ts";
 import { Serial } from "../base/serial.ts";
 import { inclusive, overlaps } from "../base/time-range.ts";
 import { ulidTimeMs } from "../base/ulid.ts";
@@ -29,6 +30,10 @@ import type { Tenant, Tenants } from "./tenants.ts";
 
 /** IDs kept of a tenant: more than the bucket's list of finished deletions can hold. */
 const APPLIED_MAX = 50_000;
+/** Of one block: its file stays within what readers of the bucket accept. */
+export const LOCAL_RANGES_MAX = 3_000_000;
+/** The memory that a range takes while a block's tombstones are sorted, written and read again. */
+const RANGE_BYTES = 160;
 const READS_MAX = 16;
 /** How long a start waits for one read of the bucket. */
 const START_WAIT_MS = 2_000;
@@ -43,6 +48,7 @@ interface Dependencies {
   readonly logger: Logger;
   readonly tenants: Pick<Tenants, "allLive" | "getLive">;
   readonly trust?: Pick<BucketTrust, "mustBeTrusted">;
+  readonly memory?: ProcessMemory;
 }
 
 export class LocalDeletions {
@@ -162,10 +168,11 @@ export class LocalDeletions {
   async #apply(name: string, due: readonly PastDeletion[], isStarting: boolean): Promise<void> {
     const tenant = this.#deps.tenants.getLive(name);
     const { finished, older_blocks: olderBlocks } = this.#appliedTo(name);
-    if (tenant !== undefined) await this.#writeTombstones(tenant, due, isStarting);
-    if (due.length > 0 || olderBlocks !== undefined) {
-      const sequence = due.length > 0 ? this.#deps.disk.raise() : 0;
-      const added = due.map(({ id }): [string, number] => [id, sequence]).reverse();
+    const deferred = tenant && (await this.#writeTombstones(tenant, due, isStarting));
+    const applied = due.filter(({ id }) => !deferred?.has(id));
+    if (applied.length > 0 || olderBlocks !== undefined) {
+      const sequence = applied.length > 0 ? this.#deps.disk.raise() : 0;
+      const added = applied.map(({ id }): [string, number] => [id, sequence]).reverse();
       const all = [...new Map([...finished, ...added])];
       this.#applied.set(name, { tenant: name, finished: all.slice(-APPLIED_MAX) });
       await this.#save();
@@ -175,11 +182,15 @@ export class LocalDeletions {
     for (const { ulid } of tenant.blocks.metas) this.#writtenByMs.delete(ulid);
   }
 
+  /**
+   * Resolves to the pending requests whose tombstones do not fit. They are not confirmed, so queries go on hiding their samples,
+   * at most until the block expires here. Nothing else hides those of a finished request.
+   */
   async #writeTombstones(
     tenant: Tenant,
     due: readonly PastDeletion[],
     isStarting: boolean,
-  ): Promise<void> {
+  ): Promise<ReadonlySet<string>> {
     const { name, head, blocks } = tenant;
     const { minTimeMs = Infinity, maxTimeMs = -Infinity } = head.stats;
     const ofHead = due.filter(
@@ -191,25 +202,38 @@ export class LocalDeletions {
     if (ofHead.length > unsure.length) await this.#cutHead(name);
     if (isStarting) this.#dateBlocks(tenant, this.#lastWriteMs);
     const { older_blocks: olderBlocks } = this.#appliedTo(name);
+    const deferred = new Set<string>();
+    // The account learns of the new tombstones only later.
+    const bytesMax = blocks.memoryBytes + (this.#deps.memory?.roomForSeries(name) ?? Infinity);
     for (const block of blocks.metas) {
       const writtenByMs = this.#writtenByMs.get(block.ulid);
       const isProven = olderBlocks?.includes(block.ulid) !== false || this.#uncheckedMs(block.ulid);
-      const ranges: DeletedRange[] = [];
+      const [pending, finished]: [PastDeletion[], PastDeletion[]] = [[], []];
       for (const one of due) {
         if (!overlaps(one, inclusive(block))) continue;
         const isPending = one.inForceUntilMs === Infinity;
         if (!isPending && one.inForceUntilMs <= (writtenByMs ?? this.#lastWriteMs)) continue;
-        if (isPending || (isProven && writtenByMs !== undefined))
-          for (const range of rangesOf(one)) ranges.push(range);
+        if (isPending) pending.push(one);
+        else if (isProven && writtenByMs !== undefined) finished.push(one);
         else unsure.push(one);
       }
-      if (ranges.length > 0) await blocks.addTombstones(block.ulid, ranges);
+      await blocks.addTombstones(block.ulid, finished.flatMap(rangesOf));
+      const rangesMax = Math.min(LOCAL_RANGES_MAX, (bytesMax - blocks.memoryBytes) / RANGE_BYTES);
+      if (await blocks.addTombstones(block.ulid, pending.flatMap(rangesOf), rangesMax)) continue;
+      for (const { id } of pending) deferred.add(id);
     }
-    if (unsure.length === 0) return;
+    if (deferred.size > 0) {
+      this.#deps.logger.warn(
+        { user: name, deletions: [...deferred], rangesMax: LOCAL_RANGES_MAX },
+        "these series deletions need more tombstones than fit the memory or one block, so they stay pending, and hide their samples, until the local blocks expire or the process has more memory",
+      );
+    }
+    if (unsure.length === 0) return deferred;
     this.#deps.logger.error(
       { user: name, deletions: [...new Set(unsure.map(({ id }) => id))] },
       "cannot tell whether samples were written before these series deletions finished, so they stay: repeat the delete_series requests if they should go",
     );
+    return deferred;
   }
 
   #dateBlocks({ blocks }: Tenant, latestMs: number): void {

@@ -70,6 +70,8 @@ export class MemoryAdmission {
 
   start(cutEarly: CutEarly): void {
     this.#cutEarly = cutEarly;
+    // The start goes on to apply series deletions, which ask for room.
+    this.enterAll();
   }
 
   async stop(): Promise<void> {

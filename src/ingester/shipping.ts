@@ -7,6 +7,7 @@ import type { FileSystem } from "../base/file-system.ts";
 import type { Logger } from "../base/logger.ts";
 import { mapConcurrently } from "../base/map-concurrently.ts";
 import { unlessMissing } from "../base/own-files.ts";
+import type { ProcessMemory } from "../base/process-memory.ts";
 import type { Random } from "../base/random.ts";
 import { untilAborted } from "../base/until-aborted.ts";
 import type { BucketTrust } from "../blocks/bucket-trust.ts";
@@ -52,6 +53,7 @@ export interface ShippingDependencies {
   readonly tenants: Pick<Tenants, "all" | "allLive" | "getLive">;
   readonly deletedTenants?: Pick<DeletedTenants, "refresh">;
   readonly trust?: BucketTrust;
+  readonly memory?: ProcessMemory;
   /** Returns the oldest time that the tenant's retention keeps in the bucket. */
   readonly keptSinceMs?: (tenant: string) => number;
   readonly afterUpload?: (tenant: string, meta: BlockMeta) => void;

@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import * as z from "zod";
 import { OpError } from "../../src/base/errors.ts";
+import { ProcessMemory } from "../../src/base/process-memory.ts";
 import { readTombstones } from "../../src/blocks/bucket-tombstones.ts";
 import {
   changeDeletions,
@@ -12,6 +13,7 @@ import {
 import { isUlid } from "../../src/blocks/layout.ts";
 import { appliedDeletions } from "../../src/ingester/local-deletions.ts";
 import { confirmerOf } from "../../src/replication/deletion-confirmations.ts";
+import { ulid } from "../blocks/bucket-fixture.ts";
 import { MemoryBucket } from "../testkit/memory-bucket.ts";
 import { MemoryFileSystem } from "../testkit/memory-file-system.ts";
 import { TestClock } from "../testkit/test-clock.ts";
@@ -33,6 +35,7 @@ class World {
   clock = new TestClock(START);
   files = new MemoryFileSystem();
   fixture!: IngesterFixture;
+  memory = new ProcessMemory();
   #seed = 0;
 
   /** On the disk as it is now, as after a kill. */
@@ -47,7 +50,7 @@ class World {
     const trust = {
       mustBeTrusted: () => Promise.reject(new OpError("object-storage-unavailable", "wrong")),
     };
-    const deps = isWrongBucket ? { trust } : {};
+    const deps = { memory: this.memory, ...(isWrongBucket && { trust }) };
     this.fixture = new IngesterFixture({ files, bucket, clock, deps, seed: ++this.#seed });
     Object.assign(this, { files, clock });
     await this.fixture.during(this.fixture.ingester.start());
@@ -141,6 +144,36 @@ test("a block that is uploaded after the confirmation has its tombstones", async
   assert.deepEqual(await world.names(), []);
   const [ulid = ""] = (await world.files.list("/data/tsdb/a")).filter(isUlid);
   assert.equal((await readTombstones(world.bucket, "a", ulid))?.tombstones.size, 1);
+});
+
+test("a request whose tombstones do not fit is not confirmed, and holds up no start or upload", async () => {
+  const world = new World();
+  world.memory = new ProcessMemory(88 * 2 ** 20);
+  await world.start();
+  for (let i = 0; i < 50; i++) await world.push(`m${i}`);
+  // 1,000 separate ranges for each series would take 8 MB to write.
+  const all = Array.from({ length: 1000 }, (_, i) => ({
+    ...DELETION,
+    id: i === 0 ? DELETION.id : ulid(i),
+    minTimeMs: START - 1000 - 2 * i,
+    maxTimeMs: START - 1000,
+    isFinal: true,
+  }));
+  await changeDeletions(world.bucket, "a", () => all);
+  assert.deepEqual(await world.confirm(), []);
+  assert.match(JSON.stringify(world.fixture.logger.lines), /more tombstones than fit the memory/);
+
+  world.memory = new ProcessMemory(88 * 2 ** 20);
+  await world.start();
+  assert.equal((await world.names()).length, 50);
+  const [block = ""] = (await world.files.list("/data/tsdb/a")).filter(isUlid);
+  assert.ok(await world.bucket.attributes(`a/${block}/meta.json`));
+  assert.deepEqual(await world.confirm(), []);
+
+  world.memory = new ProcessMemory(256 * 2 ** 20);
+  await world.start();
+  assert.deepEqual(await world.confirm(), [DELETION.id]);
+  assert.deepEqual(await world.names(), []);
 });
 
 test("a repeated call spares what was written after the first", async () => {

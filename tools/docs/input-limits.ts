@@ -9,6 +9,8 @@ import { shownDefault } from "../../src/base/options/option.ts";
 import { formatSize } from "../../src/base/options/size.ts";
 import { SETTINGS_FILE, YAML_DEPTH_MAX } from "../../src/base/yaml-tokens.ts";
 import { TOMBSTONE_RANGES_MAX } from "../../src/blocks/bucket-tombstones.ts";
+import { PENDING_MAX } from "../../src/blocks/deletions/routes.ts";
+import { SELECTORS_LENGTH_MAX } from "../../src/blocks/deletions/selector-limits.ts";
 import { COPY_PASSES_MAX } from "../../src/cli/tool/bucket/copy/copier.ts";
 import { COMPARED_SAMPLES_MAX, SERIES_SAMPLES } from "../../src/cli/tool/import/stored-values.ts";
 import {
@@ -28,6 +30,7 @@ import { ARRIVING_SHARE } from "../../src/http/arriving-requests.ts";
 import { IDLE_FILES_SHARE, MEMORY_PER_IDLE_BYTES } from "../../src/http/idle-connections.ts";
 import { HEADER_BYTES_MAX, HEADERS_MAX, HTTP_DEFAULTS } from "../../src/http/options.ts";
 import { PARAMETER_LENGTH_MAX, PARAMETERS_MAX } from "../../src/http/parameters.ts";
+import { LOCAL_RANGES_MAX } from "../../src/ingester/local-deletions.ts";
 import { REGEX_SIZE_MAX } from "../../src/model/compiled-matcher.ts";
 import { POLICY_SELECTORS_MAX } from "../../src/model/label-policy.ts";
 import { MATCHERS_MAX, PATTERNS_SIZE_MAX } from "../../src/model/matcher-limits.ts";
@@ -251,6 +254,17 @@ const RULES_AND_TOOLS: readonly Row[] = [
     "A block's `meta.json`",
     `${size(META_MAX_BYTES)}, ${count(JSON_VALUES_MAX)} values, ${count(JSON_STRUCTURES_MAX)} objects, lists and keys`,
     "The block counts as damaged",
+  ),
+  fixed("Pending series deletions of a tenant", count(PENDING_MAX), "429"),
+  fixed(
+    "Their selectors together; those of all deletions in the range of an exemplar query",
+    `${size(SELECTORS_LENGTH_MAX)}, ${count(MATCHERS_MAX)} matchers, ${count(PATTERNS_SIZE_MAX)} instructions`,
+    "429; 422",
+  ),
+  fixed(
+    "Ranges that deletions add to an ingester's block, one for each selector and series",
+    `${count(LOCAL_RANGES_MAX)}, or what the memory allows`,
+    "The deletions stay pending until the block expires there",
   ),
   fixed(
     "Deleted ranges in a block's `tombstones`",

@@ -20,6 +20,7 @@ import {
   readFinishedDeletions,
 } from "./deletions-store.ts";
 import type { KnownDeletions } from "./known-deletions.ts";
+import { areWithinSelectorLimits, SELECTOR_LIMITS_TEXT } from "./selector-limits.ts";
 import {
   type DeletionChange,
   misdated,
@@ -28,7 +29,7 @@ import {
 } from "./series-deletions.ts";
 
 /** Each is looked at by every query of the tenant that touches its time. */
-const PENDING_MAX = 1000;
+export const PENDING_MAX = 1000;
 
 export interface DeletionRoutesOptions {
   /** "/prometheus" */
@@ -102,9 +103,14 @@ async function deleteSeries(
   const all = await changeDeletions(bucket, tenant, (pending) => {
     // An earlier attempt wrote it, and its response was lost.
     if (pending.some(({ id }) => id === deletion.id)) return pending;
-    if (pending.length < PENDING_MAX) return [...pending, deletion];
-    const text = `${PENDING_MAX} deletions are already pending; wait for the compactor to apply them`;
-    throw new OpError("too-many-requests", text);
+    const after = [...pending, deletion];
+    if (after.length <= PENDING_MAX && areWithinSelectorLimits(after)) return after;
+    const cause =
+      after.length > PENDING_MAX
+        ? `${PENDING_MAX} deletions are already pending`
+        : `with this one, the selectors of the tenant's pending deletions would exceed ${SELECTOR_LIMITS_TEXT}`;
+    const cure = "wait for the compactor to apply them, or end some sooner with finish_deletion";
+    throw new OpError("too-many-requests", `${cause}; ${cure}`);
   });
   deletions.learn(tenant, all);
   // A script may push corrected samples as soon as it has the response.

@@ -16,6 +16,11 @@ export interface Tombstones extends Iterable<[number, readonly TimeRange[]]> {
   get(ref: number): readonly TimeRange[] | undefined;
 }
 
+export interface SelectedRange {
+  readonly refs: Uint32Array;
+  readonly range: TimeRange;
+}
+
 /** A ref, and the first and last time of a range. */
 const ROW_LENGTH = 3;
 
@@ -31,6 +36,35 @@ export class StoredTombstones implements Tombstones {
     for (let at = 0; at < rows.length; at += ROW_LENGTH)
       if (at === 0 || this.#rows[at] !== this.#rows[at - ROW_LENGTH]) size++;
     this.size = size;
+  }
+
+  /** Each series of `refs` loses its `range`. */
+  static of(selected: readonly SelectedRange[]): StoredTombstones {
+    const count = selected.reduce((sum, { refs }) => sum + refs.length, 0);
+    const rows = new Float64Array(ROW_LENGTH * count);
+    let at = 0;
+    for (const { refs, range } of selected) {
+      for (const ref of refs) {
+        rows[at++] = ref;
+        rows[at++] = range.minTimeMs;
+        rows[at++] = range.maxTimeMs;
+      }
+    }
+    return new StoredTombstones(rows);
+  }
+
+  /** The union. */
+  with(other: StoredTombstones | undefined): StoredTombstones {
+    if (other === undefined) return this;
+    const rows = new Float64Array(this.#rows.length + other.#rows.length);
+    rows.set(this.#rows);
+    rows.set(other.#rows, this.#rows.length);
+    return new StoredTombstones(rows);
+  }
+
+  /** Ranges that overlap count separately. */
+  get rangeCount(): number {
+    return this.#rows.length / ROW_LENGTH;
   }
 
   get memoryBytes(): number {

@@ -4,7 +4,11 @@ import Fastify from "fastify";
 import { OpError } from "../../../src/base/errors.ts";
 import { SeededRandom } from "../../../src/base/random.ts";
 import { DeletedTenants } from "../../../src/blocks/deleted-tenants.ts";
-import { changeDeletions, readDeletions } from "../../../src/blocks/deletions/deletions-store.ts";
+import {
+  changeDeletions,
+  finishDeletions,
+  readDeletions,
+} from "../../../src/blocks/deletions/deletions-store.ts";
 import {
   KNOWN_DELETIONS_DEFAULTS,
   KnownDeletions,
@@ -208,6 +212,36 @@ test("delete_series stores one request when its write landed but is reported as 
   assert.equal(response.statusCode, 204, response.body);
   assert.equal((await readDeletions(bucket, "t")).length, 1);
 });
+
+for (const [what, selector] of Object.entries({
+  characters: `{a="${"x".repeat(200_000)}"}`,
+  matchers: `{${'a="b",'.repeat(5500)}}`,
+  instructions: `{a=~"${"[a-z]{1000}".repeat(24)}"}`,
+})) {
+  test(`the ${what} of a tenant's deletions are limited together [slow]`, async () => {
+    const { deps, deletions, bucket, clock } = querier(true);
+    await using app = Fastify();
+    app.addHook("onRequest", async (request) => void Object.assign(request, { tenant: "t" }));
+    const own = { clock, random: new SeededRandom(1), announce, deletions };
+    registerDeletionRoutes(app, { prometheusPrefix: "", onRequest: [] }, { ...deps, ...own });
+    const post = () =>
+      app.inject().post("/api/v1/admin/tsdb/delete_series").query({ "match[]": selector });
+    for (let i = 0; i < 5; i++) assert.equal((await post()).statusCode, 204);
+    const refusal = (await post()).json();
+    assert.equal(refusal.code, "too-many-requests");
+    assert.match(refusal.message, /pending deletions would exceed .* finish_deletion/);
+    const pending = await readDeletions(bucket, "t");
+    assert.equal(pending.length, 5);
+
+    await finishDeletions(bucket, "t", pending, clock.nowMs());
+    assert.equal((await post()).statusCode, 204);
+    const exemplars = new DeletedExemplars({ deletions, bucket, clock });
+    const from = (minTimeMs: number) =>
+      exemplars.of("t", { minTimeMs, maxTimeMs: Infinity }, assert.fail);
+    await assert.rejects(from(0), { code: "execution", message: /from a later start/ });
+    await from(clock.nowMs() + 1);
+  });
+}
 
 test("only deleted tenants get a warning while an ingester is cut off from the bucket", async () => {
   const { deps, bucket, clock } = querier(true);

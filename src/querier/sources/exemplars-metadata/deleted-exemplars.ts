@@ -1,9 +1,15 @@
 import { LRUCache } from "lru-cache";
 import type { Clock } from "../../../base/clock.ts";
+import { OpError } from "../../../base/errors.ts";
 import { overlaps, type TimeRange } from "../../../base/time-range.ts";
 import { SeriesSelector } from "../../../blocks/deletions/deleted-intervals.ts";
 import { readDeletionHistory } from "../../../blocks/deletions/deletions-store.ts";
 import type { KnownDeletions } from "../../../blocks/deletions/known-deletions.ts";
+import {
+  areWithinSelectorLimits,
+  SELECTOR_LIMITS_TEXT,
+} from "../../../blocks/deletions/selector-limits.ts";
+import type { SeriesDeletion } from "../../../blocks/deletions/series-deletions.ts";
 import { type Labels } from "../../../model/labels.ts";
 import type { Bucket } from "../../../objstore/bucket.ts";
 
@@ -13,7 +19,7 @@ export type DeletedSpans = (series: Labels) => readonly TimeRange[];
 interface History {
   readonly version: string;
   readonly readAtMs: number;
-  readonly cuts: readonly (TimeRange & { readonly selector: SeriesSelector })[];
+  readonly deletions: readonly SeriesDeletion[];
 }
 
 const TENANTS_MAX = 1000;
@@ -39,23 +45,29 @@ export class DeletedExemplars {
   async of(tenant: string, range: TimeRange, warn: (text: string) => void): Promise<DeletedSpans> {
     const { version, warning } = await this.#deps.deletions.of(tenant);
     if (warning !== undefined) warn(warning);
-    const cuts = (await this.#cutsOf(tenant, version)).filter((cut) => overlaps(cut, range));
+    const history = await this.#historyOf(tenant, version);
+    const deletions = history.filter((one) => overlaps(one, range));
+    // Finished ones add up beyond the limits of those that are pending.
+    if (!areWithinSelectorLimits(deletions)) {
+      const text = `the selectors of the series deletions in this time range exceed ${SELECTOR_LIMITS_TEXT}: ask for exemplars from a later start`;
+      throw new OpError("execution", text);
+    }
+    const cuts = deletions.flatMap(({ selectors, minTimeMs, maxTimeMs }) =>
+      selectors.map((text) => ({ minTimeMs, maxTimeMs, selector: new SeriesSelector(text) })),
+    );
     return (series) => cuts.filter(({ selector }) => selector.selectsLabels(series));
   }
 
-  async #cutsOf(tenant: string, version: string): Promise<History["cuts"]> {
+  async #historyOf(tenant: string, version: string): Promise<readonly SeriesDeletion[]> {
     const { bucket, clock } = this.#deps;
     if (version === "") return [];
     const readAtMs = clock.monotonicMs();
     const known = this.#histories.get(tenant);
     if (known?.version === version && readAtMs < known.readAtMs + HISTORY_TTL_MS) {
-      return known.cuts;
+      return known.deletions;
     }
-    const cuts = (await readDeletionHistory(bucket, tenant)).flatMap(
-      ({ selectors, minTimeMs, maxTimeMs }) =>
-        selectors.map((text) => ({ minTimeMs, maxTimeMs, selector: new SeriesSelector(text) })),
-    );
-    this.#histories.set(tenant, { version, readAtMs, cuts });
-    return cuts;
+    const deletions = await readDeletionHistory(bucket, tenant);
+    this.#histories.set(tenant, { version, readAtMs, deletions });
+    return deletions;
   }
 }
