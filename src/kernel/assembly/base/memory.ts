@@ -2,7 +2,7 @@
  * Memory of one kernel instance. There is no garbage collector and no malloc:
  *
  *     0 ─ __heap_base          AssemblyScript's static data (none but a few globals)
- *     __heap_base ─ top        what `alloc` gave out, in order, 16-byte aligned, zeroed
+ *     __heap_base ─ top        what `alloc` gave out, in order but for the gap, 16-byte aligned, zeroed
  *     top ─ memory.size        free
  *
  * `alloc` never gives memory back; callers that grow tables keep their old areas for reuse (`release`,
@@ -11,6 +11,7 @@
  */
 
 const PAGE_BYTES: usize = 65536;
+const SYSTEM_PAGE_BYTES: usize = 4096;
 const DOUBLING_PAGES: i32 = 512;
 
 /** Before the memory grows. If the host throws, it must drop the instance. */
@@ -19,12 +20,21 @@ const DOUBLING_PAGES: i32 = 512;
 declare function growing(pages: i32): void;
 
 let top: usize = 0;
+/** What is left of the room from `leaveGap`. */
+let gapAt: usize = 0;
+let gapBytes: usize = 0;
 
 /** Free areas by log2 of their size; each free area holds the address of the next one in its first word. */
 let freeAreas: usize = 0;
 
 /** `size` bytes, zeroed, 16-byte aligned. Traps when the memory cannot grow (4 GiB). */
 export function alloc(size: usize): usize {
+  if (size < gapBytes) {
+    const takenBytes = (size + 15) & ~15;
+    gapBytes -= takenBytes;
+    gapAt += takenBytes;
+    return gapAt - takenBytes;
+  }
   if (top == 0) top = (__heap_base + 15) & ~15;
   const at = top;
   // In 64 bits: the size of a memory of 4 GiB is 0 in 32.
@@ -41,6 +51,13 @@ export function alloc(size: usize): usize {
   }
   top = <usize>end;
   return at;
+}
+
+/** Sets aside the start of a page of the system for later small allocations. Once, and `size` is a multiple of 16. */
+export function leaveGap(size: usize): void {
+  alloc((SYSTEM_PAGE_BYTES - (top % SYSTEM_PAGE_BYTES)) % SYSTEM_PAGE_BYTES);
+  gapAt = alloc(size);
+  gapBytes = size;
 }
 
 /**

@@ -28,8 +28,8 @@ import { checkCovered, isBehind, isFailover, replicaHashOf, resetUnchecked } fro
 import { appendHistogram, countMessages, messagesAreValid, parseMessage, recordOfSample, staleMarkerFor, warmHistograms } from "./histograms";
 import { createFromLabels, labelsAreWhole } from "./series-lifecycle";
 import { STALE_SUM, SUM } from "../histogram/record";
-import { purgePostings } from "./label-index";
-import { alloc, hasRoom } from "../base/memory";
+import { placeFirstPairPage, purgePostings } from "./label-index";
+import { alloc, hasRoom, leaveGap } from "../base/memory";
 import { isMetricFull } from "./metric-limit";
 import { oldestStoredTime } from "./oldest-time";
 import { endsInHistogram, setHistogramFlags } from "./open-histograms";
@@ -72,12 +72,19 @@ let toldBefore: i64 = NO_TIME;
 let message: usize = 0;
 let messageLength: usize = 0;
 
+/** The small tables and buffers of a head with a few series. */
+const SMALL_AREAS_BYTES: usize = 3584;
+
 export function initHead(rangeMs: i64): void {
+  // In this order, a few series touch two pages of the system: the first pairs share one with the static data, the first series the other.
+  initBlock();
+  placeFirstPairPage();
+  leaveGap(SMALL_AREAS_BYTES);
+  S.placeFirstSeriesPage();
   rows = newBuffer();
   entries = newBuffer();
   unknown = newBuffer();
   report = alloc(REPORT_BYTES);
-  initBlock();
   setChunkRange(rangeMs);
 }
 

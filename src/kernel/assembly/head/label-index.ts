@@ -316,6 +316,18 @@ export function addPair(walId: u64, nameId: u32, valueAt: usize, valueLength: us
   return pairId;
 }
 
+let firstPage: usize = 0;
+
+export function placeFirstPairPage(): void {
+  firstPage = alloc(<usize>PAGE_PAIRS * PAIR_BYTES);
+}
+
+function newPage(): usize {
+  const page = firstPage != 0 ? firstPage : alloc(<usize>PAGE_PAIRS * PAIR_BYTES);
+  firstPage = 0;
+  return page;
+}
+
 /** The pair's record and its place in the name's list. */
 function putPair(pairId: u32, nameId: u32, valueAt: usize, valueLength: usize, hash: u32): void {
   const pageIndex = pairId >> PAGE_LOG2;
@@ -326,7 +338,7 @@ function putPair(pairId: u32, nameId: u32, valueAt: usize, valueLength: usize, h
     pairDirectoryCapacity = capacity;
   }
   const slot = pairDirectory + (<usize>pageIndex << 2);
-  if (load<u32>(slot) == 0) store<u32>(slot, <u32>alloc(<usize>PAGE_PAIRS * PAIR_BYTES));
+  if (load<u32>(slot) == 0) store<u32>(slot, <u32>newPage());
   const bytes = allocArea(valueLength + 1);
   memory.copy(bytes, valueAt, valueLength);
   symbolBytes += valueLength;

@@ -228,8 +228,18 @@ export function createSeries(walId: u64, h1: u64, h2: u64): u32 {
 }
 
 let freePages: usize = 0;
+let firstPage: usize = 0;
+
+export function placeFirstSeriesPage(): void {
+  firstPage = alloc(PAGE_BYTES);
+}
 
 function newPage(): usize {
+  if (firstPage != 0) {
+    const first = firstPage;
+    firstPage = 0;
+    return first;
+  }
   // New memory is zero already; left untouched, it costs a small tenant nothing.
   if (freePages == 0) return alloc(PAGE_BYTES);
   const page = freePages;
