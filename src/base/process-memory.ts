@@ -108,30 +108,19 @@ export class ProcessMemory {
   }
 
   hold(owner: MemoryOwner, tenant?: string): Holding {
-    let heldBytes = 0;
-    const set = (bytes: number): void => {
-      if (bytes === heldBytes) return;
-      this.#heldBytes += bytes - heldBytes;
-      let usedBytes = this.#reserveUsedBytes;
-      if (owner === "heads" && tenant !== undefined)
-        usedBytes += Math.min(bytes - heldBytes, this.#whileSmall(tenant));
-      this.#reserveUsedBytes = Math.max(0, Math.min(usedBytes, this.#shortBytes));
-      add(this.#heldByOwner, owner, bytes - heldBytes);
-      if (tenant !== undefined) add(this.#heldByTenant, tenant, bytes - heldBytes);
-      heldBytes = bytes;
-      this.trimCaches();
-    };
-    return {
-      get bytes() {
-        return heldBytes;
-      },
-      set: (bytes) => set(Math.ceil(bytes)),
-      trySet: (bytes) => {
-        if (bytes > heldBytes && bytes - heldBytes > this.roomFor(tenant)) return false;
-        set(Math.ceil(bytes));
-        return true;
-      },
-    };
+    return new HeldMemory(this, owner, tenant);
+  }
+
+  /** @internal For HeldMemory. */
+  enter(owner: MemoryOwner, tenant: string | undefined, addedBytes: number): void {
+    this.#heldBytes += addedBytes;
+    let usedBytes = this.#reserveUsedBytes;
+    if (owner === "heads" && tenant !== undefined)
+      usedBytes += Math.min(addedBytes, this.#whileSmall(tenant));
+    this.#reserveUsedBytes = Math.max(0, Math.min(usedBytes, this.#shortBytes));
+    add(this.#heldByOwner, owner, addedBytes);
+    if (tenant !== undefined) add(this.#heldByTenant, tenant, addedBytes);
+    this.trimCaches();
   }
 
   /** For an owner that bounds itself and knows its size. `bytes` is called often, and must take constant time. */
@@ -226,6 +215,33 @@ export class ProcessMemory {
       "memory-full",
       `no memory for ${what}: the process has ${mib(this.limitBytes)}, of which ${mib(this.keptBytes)} hold lasting data, ${mib(this.bytesOfTenant(tenant))} of it this tenant's. The rest is kept for requests and smaller tenants. Give the process more memory, or ${cure}`,
     );
+  }
+}
+
+/** A class, because each tenant has several, and an object with closures and a getter takes ten times the memory. */
+class HeldMemory implements Holding {
+  bytes = 0;
+  readonly #memory: ProcessMemory;
+  readonly #owner: MemoryOwner;
+  readonly #tenant: string | undefined;
+
+  constructor(memory: ProcessMemory, owner: MemoryOwner, tenant: string | undefined) {
+    this.#memory = memory;
+    this.#owner = owner;
+    this.#tenant = tenant;
+  }
+
+  set(bytes: number): void {
+    const addedBytes = Math.ceil(bytes) - this.bytes;
+    if (addedBytes === 0) return;
+    this.bytes += addedBytes;
+    this.#memory.enter(this.#owner, this.#tenant, addedBytes);
+  }
+
+  trySet(bytes: number): boolean {
+    if (bytes > this.bytes && bytes - this.bytes > this.#memory.roomFor(this.#tenant)) return false;
+    this.set(bytes);
+    return true;
   }
 }
 

@@ -1,6 +1,6 @@
 /**
  * A histogram for hot paths. prom-client hashes the labels of every observation into a string; here a
- * series is resolved once and an observation is a few comparisons and three additions on a Float64Array.
+ * series is resolved once and an observation is a few comparisons and two additions on an array.
  *
  *     counts[0 .. bounds.length)   observations in (bounds[i-1], bounds[i]], not cumulative
  *     counts[bounds.length]        observations above the last bound
@@ -23,9 +23,32 @@ export interface FastHistogramOptions<Name extends string> {
   readonly bounds: readonly number[];
 }
 
-interface Entry<Name extends string> {
+/** Each tenant has some. Closures and a Float64Array would double their memory. */
+class Entry<Name extends string> implements HistogramSeries {
   readonly labels: Readonly<Record<Name, string>>;
-  readonly counts: Float64Array;
+  readonly counts: number[];
+  readonly #bounds: readonly number[];
+  readonly #all: Set<Entry<Name>>;
+
+  constructor(labels: Entry<Name>["labels"], bounds: readonly number[], all: Set<Entry<Name>>) {
+    this.labels = labels;
+    this.counts = Array.from({ length: bounds.length + 2 }, () => 0);
+    this.#bounds = bounds;
+    this.#all = all;
+  }
+
+  observe(value: number): void {
+    const { counts } = this;
+    const bounds = this.#bounds;
+    let index = 0;
+    while (index < bounds.length && value > (bounds[index] as number)) index++;
+    counts[index] = (counts[index] as number) + 1;
+    counts[bounds.length + 1] = (counts[bounds.length + 1] as number) + value;
+  }
+
+  remove(): void {
+    this.#all.delete(this);
+  }
 }
 
 export class FastHistogram<Name extends string> {
@@ -49,19 +72,9 @@ export class FastHistogram<Name extends string> {
 
   /** A new series: the caller keeps it, and asks once for each set of labels. */
   series(labels: Readonly<Record<Name, string>>): HistogramSeries {
-    const { bounds } = this.#options;
-    const counts = new Float64Array(bounds.length + 2);
-    const entry = { labels, counts };
+    const entry = new Entry(labels, this.#options.bounds, this.#entries);
     this.#entries.add(entry);
-    return {
-      remove: () => void this.#entries.delete(entry),
-      observe(value) {
-        let index = 0;
-        while (index < bounds.length && value > (bounds[index] as number)) index++;
-        counts[index] = (counts[index] as number) + 1;
-        counts[bounds.length + 1] = (counts[bounds.length + 1] as number) + value;
-      },
-    };
+    return entry;
   }
 
   *#samples(): Generator<MetricSample> {

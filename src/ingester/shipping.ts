@@ -263,6 +263,8 @@ export class Shipping {
   /** Uploads a tenant's blocks. Throws if the shipper skipped one whose files are gone, so that a flush does not report success. */
   async #shipTenant(name: string): Promise<void> {
     const blocks = this.#deps.tenants.getLive(name)?.blocks;
+    // A shipper takes memory, and lists the tenant's folder at each run.
+    if (blocks?.metas.length === 0 && !this.#shippers.has(name)) return;
     const shipper = this.#shipperOf(name);
     const waiting = this.#waiting(name);
     await shipper.ship(this.#stopped.signal);
