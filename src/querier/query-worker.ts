@@ -2,6 +2,7 @@
 
 import { OpError } from "../base/errors.ts";
 import { freeBytes } from "../base/free-bytes.ts";
+import { freeingColumns } from "../promql/engine/job-columns.ts";
 import { dropPieces, isKeptInPieces, keepInPieces } from "../promql/engine/kept-arrays.ts";
 import runQuery, { type QueryJob } from "../promql/engine/worker.ts";
 import { xxhashLoaded } from "../promql/engine/xxhash64.ts";
@@ -82,7 +83,7 @@ function resultOf(
     checkHeap();
   };
   const limits = { ...job.limits, checkHeap: check, reserve };
-  const result = runQuery({ ...job, limits }, KERNEL_BYTES_KEPT);
+  const result = freeingColumns(() => runQuery({ ...job, limits }, KERNEL_BYTES_KEPT));
   const cpuMs = threadCpuMs() - startedMs;
   if (!result.ok) return { result: { ...result, cpuMs } };
   const stats = { ...result.stats, cpuMs };

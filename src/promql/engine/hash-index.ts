@@ -1,4 +1,5 @@
 /** What the tables of labels share: a hash index over entries that are numbered from 0, and columns that grow. */
+import { newColumn } from "./job-columns.ts";
 
 /** Open addressing with linear probing. The owner of the entries walks the slots and compares; the index only knows hashes. */
 export class HashIndex {
@@ -38,7 +39,7 @@ export class HashIndex {
 
   #move(length: number): void {
     const old = this.slots;
-    const slots = new Int32Array(length);
+    const slots = newColumn(length);
     this.slots = slots;
     for (let from = 0; from < old.length; from += 2) {
       if (old[from + 1] === 0) continue;
@@ -58,7 +59,7 @@ export function mixHash(hash: number, item: number): number {
 /** The column itself if it has room for `length` items, otherwise a longer copy. */
 export function withRoom(column: Int32Array<ArrayBuffer>, length: number): Int32Array<ArrayBuffer> {
   if (length <= column.length) return column;
-  const longer = new Int32Array(Math.max(length, 2 * column.length));
+  const longer = newColumn(Math.max(length, 2 * column.length));
   longer.set(column);
   return longer;
 }
