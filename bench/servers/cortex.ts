@@ -8,7 +8,6 @@ import { Server, type ServerKind } from "./server.ts";
 
 const REPLICAS = 3;
 const READY_TIMEOUT_MS = 120_000;
-const ACTIVE_INGESTERS = `cortex_ring_members{name="ingester",state="ACTIVE"} ${REPLICAS}\n`;
 
 /** `program` is the path of a Cortex binary. It takes pushes and queries, with its limits lifted. */
 export function cortexOf(program: string): ServerKind {
@@ -79,9 +78,7 @@ export class CortexCluster implements AsyncDisposable {
     }
     for (const { url } of cluster.#servers) {
       await pollUntil("all of Cortex's ingesters to be in its ring", READY_TIMEOUT_MS, async () =>
-        (await (await fetch(`${url}/metrics`)).text()).includes(ACTIVE_INGESTERS)
-          ? true
-          : undefined,
+        (await activeIngesters(url)) === REPLICAS ? true : undefined,
       );
     }
     failed.move();
@@ -108,4 +105,10 @@ export class CortexCluster implements AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     for (const server of this.#servers) await server[Symbol.asyncDispose]();
   }
+}
+
+async function activeIngesters(url: string): Promise<number> {
+  const response = await fetch(`${url}/ingester/ring`, { headers: { accept: "application/json" } });
+  const { shards } = (await response.json()) as { shards: { state: string }[] };
+  return shards.filter(({ state }) => state === "ACTIVE").length;
 }
