@@ -28,6 +28,33 @@ async function onDisk(block: ForeignBlock): Promise<Rig> {
   return rig;
 }
 
+/** As mimirtool does it. Resolves with the last check. */
+async function upload(rig: Rig, block: ForeignBlock, changes = {}) {
+  const files = new Map(foreignFiles(block));
+  const meta = JSON.parse(Buffer.from(files.get("meta.json")!).toString());
+  const sent = [...files].filter(([path]) => /^(?:index|chunks)/.test(path));
+  meta.thanos = {
+    files: sent.map(([path, { length }]) => ({ rel_path: path, size_bytes: length })),
+  };
+  const call = async (path: string, bytes: Uint8Array = new Uint8Array()) => {
+    const { status, body } = await rig.send({
+      method: path === "check" ? "GET" : "POST",
+      url: `/api/v1/upload/block/${FOREIGN_ULID}/${path}`,
+      headers: { "x-scope-orgid": "t" },
+      bytes,
+    });
+    assert.equal(status, 200, body);
+    return body;
+  };
+  await call("start", Buffer.from(JSON.stringify({ ...meta, ...changes })));
+  for (const [path, bytes] of sent) await call(`files?path=${path}`, bytes);
+  await call("finish");
+  for (;;) {
+    const check = JSON.parse(await call("check"));
+    if (check.result !== "validating") return check;
+  }
+}
+
 async function inBucket(block: ForeignBlock): Promise<TestTenant> {
   const tenant = new TestTenant();
   tenant.limits = { ...tenant.limits, compactorDownsamplingEnabled: true };
@@ -94,7 +121,7 @@ for (const [flaw, block] of Object.entries(PRESENT.blocks)) {
 }
 
 for (const [damage, block] of Object.entries(PAST.unreadable)) {
-  test(`${damage} costs the import one series, and fails an upload`, async () => {
+  test(`${damage} costs the import one series`, async () => {
     const rig = await onDisk(block);
     const { code, text } = await rig.run("data");
     assert.equal(code, 1, text);
@@ -107,10 +134,22 @@ for (const [damage, block] of Object.entries(PAST.unreadable)) {
       Object.values((await rig.stored()).series),
       Array(2).fill(asText(PAST.samples)),
     );
-    await assert.rejects(
-      verifyUpload(rig.disk, { verify: DIRECTORY, decodesChunks: true }),
-      /, in series /,
-    );
+  });
+
+  test(`${damage} costs an upload one series, and each attempt names it`, async () => {
+    const rig = new Rig();
+    for (const attempts of [1, 2]) {
+      const { result, error } = await upload(rig, block);
+      const { metas, series } = await rig.stored();
+      assert.equal(result, "failed");
+      const [, ulid] =
+        /1 series cannot be read, so keep your copy. The other 2 series are stored as block (\w+),.* Left out: (?:m\{job="b"\}|number \d+ of the index) \(/.exec(
+          error,
+        ) ?? assert.fail(error);
+      assert.ok(ulid !== FOREIGN_ULID && metas.some((meta) => meta.ulid === ulid));
+      const samples = asText(PAST.samples).flatMap((sample) => Array(attempts).fill(sample));
+      assert.deepEqual(series, { "__name__=m,job=a": samples, "__name__=m,job=c": samples });
+    }
   });
 
   test(`the compactor keeps a copied block with ${damage}, and names the series [slow]`, async () => {
@@ -132,6 +171,14 @@ for (const [damage, block] of Object.entries(PAST.unreadable)) {
     assert.equal(set.seriesCount, 2);
   });
 }
+
+test("the readable series of an upload are held to the rules of any upload", async () => {
+  const [block] = Object.values(flawedBlocks(NOW_MS + DAY_MS).unreadable);
+  const meta = { minTime: NOW_MS - DAY_MS, maxTime: NOW_MS - HOUR_MS };
+  const rig = new Rig();
+  assert.match((await upload(rig, block!, meta)).error, /greater than the present/);
+  assert.deepEqual((await rig.stored()).metas, []);
+});
 
 test("flaws are corruption in a block that Muninn wrote", async () => {
   const compaction = { level: 1, sources: [FOREIGN_ULID], hints: ["muninn:ingested:0"] };

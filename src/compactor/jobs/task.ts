@@ -22,6 +22,7 @@ import { type MergeOutput, mergeBlocks } from "../merge/merge-blocks.ts";
 import { mergeSource } from "../merge/merge-source.ts";
 import { SeriesEdits } from "../merge/series-edits.ts";
 import type { BlockEdits } from "../plan/edits.ts";
+import { copyReadable, type Unreadable } from "../upload/readable-series.ts";
 import { type VerifyTask, verifyUpload } from "../upload/verify-upload.ts";
 import { StructureCheck } from "./verify-block.ts";
 import { verifyCopies } from "./verify-copy.ts";
@@ -61,6 +62,8 @@ export interface TaskSuccess {
   readonly blocks: readonly BlockMeta[];
   /** ULIDs of the compared copies that the output contains. */
   readonly contained?: readonly string[];
+  /** What the copy of an upload lacks. */
+  readonly unreadable?: Unreadable;
 }
 
 export interface TaskFailure {
@@ -77,7 +80,10 @@ export interface TaskFailure {
 /** Never rejects; what is left of a failure on the disk is the caller's to remove. */
 export async function runTask(files: FileSystem, task: Task | VerifyTask): Promise<TaskAnswer> {
   try {
-    if ("verify" in task) return { ok: true, blocks: [await verifyUpload(files, task)] };
+    if ("verify" in task) {
+      if (task.copyTo) return { ok: true, ...(await copyReadable(files, task, task.copyTo)) };
+      return { ok: true, blocks: [await verifyUpload(files, task)] };
+    }
     return {
       ok: true,
       blocks: await run(files, task),

@@ -13,6 +13,7 @@ import type { FileSystem } from "../../base/file-system.ts";
 import type { Logger } from "../../base/logger.ts";
 import type { Random } from "../../base/random.ts";
 import { Serial } from "../../base/serial.ts";
+import { newUlid } from "../../base/ulid.ts";
 import { type ListedBlock, listBlockFiles } from "../../blocks/block-listing.ts";
 import { readBucketIndex } from "../../blocks/bucket-index-json.ts";
 import { readDeletions } from "../../blocks/deletions/deletions-store.ts";
@@ -41,6 +42,7 @@ import {
   storedStats,
 } from "./existing-block.ts";
 import type { UploadMetrics } from "./metrics.ts";
+import { copyText, putDataFiles, type Unreadable } from "./readable-series.ts";
 import { Scratch, spool } from "./scratch.ts";
 import {
   acceptedMeta,
@@ -377,16 +379,40 @@ export class BlockUploads {
       const decodesChunks = limits.forTenant(id.tenant).compactorBlockUploadVerifyChunks;
       const answer = await compactionWorkers.run({ verify: folder, decodesChunks }, signal);
       if (!answer.ok) {
-        const message = answer.message.replaceAll(folder, id.ulid);
-        // The API cannot report a partial success, and the client may delete its copy.
-        const cure = message.includes(", in series ")
-          ? "; muninn tool import takes the other series"
-          : "";
-        throw invalidUpload(`error validating block: ${message}${cure}`);
+        // Even if most series are stored, the upload fails: after "complete" a client may delete its copy.
+        const message = answer.message.includes(", in series ")
+          ? await this.#storeReadable(id.tenant, meta, folder, answer.message)
+          : answer.message;
+        throw invalidUpload(`error validating block: ${message.replaceAll(folder, id.ulid)}`);
       }
       const verified = answer.blocks[0] as BlockMeta;
       checkLimits(verified, limits.forTenant(id.tenant), this.#deps.clock.nowMs());
       return verified;
+    });
+  }
+
+  /** Under a new ID, so that a repeated upload is not told "already exists". Resolves with what the client must know. */
+  async #storeReadable(
+    tenant: string,
+    sent: BlockMeta,
+    folder: string,
+    failure: string,
+  ): Promise<string> {
+    const { clock, random, limits, compactionWorkers } = this.#deps;
+    const { signal } = this.#stopped;
+    const ulid = newUlid(clock.nowMs(), random);
+    return await this.#scratch.use(sizeBytesOf(sent), async (directory) => {
+      const task = { verify: folder, decodesChunks: true, copyTo: { directory, ulid } };
+      const answer = await compactionWorkers.run(task, signal);
+      if (!answer.ok) {
+        return `${failure}; no series is stored: ${answer.message.replaceAll(directory, folder)}`;
+      }
+      const meta = answer.blocks[0] as BlockMeta;
+      if (meta.stats.numSeries === 0) return `no series can be read: ${failure}`;
+      checkLimits(meta, limits.forTenant(tenant), clock.nowMs());
+      await putDataFiles(this.#deps, { tenant, meta, directory }, signal);
+      await this.#complete({ tenant, ulid }, meta);
+      return copyText(meta, answer.unreadable as Unreadable);
     });
   }
 

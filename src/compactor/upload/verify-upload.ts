@@ -16,6 +16,8 @@ export interface VerifyTask {
   readonly decodesChunks: boolean;
   /** The block is in the bucket already, and only has to be readable. */
   readonly isStored?: boolean;
+  /** The series that can be read become a new block, which is checked in place of this one. */
+  readonly copyTo?: { readonly directory: string; readonly ulid: string };
   /** As in `Task`. */
   readonly symbolBytesMax?: number;
 }

@@ -146,7 +146,7 @@ export class Rig {
           return { cancel: () => clearImmediate(timer) };
         },
       },
-      http: { request: (request: HttpRequest) => this.proxy(request, () => this.#pass(request)) },
+      http: { request: (request: HttpRequest) => this.proxy(request, () => this.send(request)) },
       fileSystem: this.disk,
       env: this.env,
       out: print,
@@ -185,7 +185,8 @@ export class Rig {
     return { metas, series };
   }
 
-  async #pass({ method, url, headers = {}, bytes, form }: HttpRequest): Promise<HttpAnswer> {
+  async send(request: Omit<HttpRequest, "accept" | "timeoutMs">): Promise<HttpAnswer> {
+    const { method, url, headers = {}, bytes, form } = request;
     this.events.push(`${method} ${url}`);
     const { statusCode, body } = await this.#server.app.inject({
       method,

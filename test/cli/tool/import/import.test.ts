@@ -301,7 +301,7 @@ test("an import whose counts were not compared is still read back", async () => 
   assert.doesNotMatch(text, /The counts match/);
 });
 
-test("the upload API names a series that it cannot read, and acknowledges none of its block", async () => {
+test("a series that is damaged on its way stops the import, and the next one completes it", async () => {
   const rig = new Rig();
   await rig.block(
     1,
@@ -313,8 +313,8 @@ test("the upload API names a series that it cannot read, and acknowledges none o
   };
   const { code, text } = await rig.run("data");
   assert.equal(code, 1, text);
-  assert.match(text, /in series up\{id="b"\}; muninn tool import takes the other series/);
-  assert.deepEqual((await rig.stored()).metas, []);
+  assert.match(text, /1 series cannot be read.* Left out: up\{id="b"\}/);
+  assert.deepEqual(Object.keys((await rig.stored()).series), ["__name__=up,id=a"]);
   rig.proxy = (_, pass) => pass();
   assert.equal((await rig.run("data")).code, 0);
   assert.equal(Object.keys((await rig.stored()).series).length, 2);
