@@ -80,8 +80,8 @@ function seriesOf(bytes: Uint8Array): SampledSeries {
         high = reader.fixed32();
       } else if (tag === (isSample ? SAMPLE.time : HISTOGRAM_TIME)) {
         timeMs = protobuf.util.LongBits.from(reader.int64()).toNumber();
-      } else if (kind === SERIES.label && tag === LABEL.name) name = reader.string();
-      else if (kind === SERIES.label && tag === LABEL.value) value = reader.string();
+      } else if (kind === SERIES.label && tag === LABEL.name) name = reader.stringVerify();
+      else if (kind === SERIES.label && tag === LABEL.value) value = reader.stringVerify();
       else reader.skipType(tag & 7);
     }
     if (reader.pos !== end) throw new RangeError("a field is longer than its message");

@@ -12,7 +12,6 @@ import { TOMBSTONE_RANGES_MAX } from "../../src/blocks/bucket-tombstones.ts";
 import { PENDING_MAX } from "../../src/blocks/deletions/routes.ts";
 import { SELECTORS_LENGTH_MAX } from "../../src/blocks/deletions/selector-limits.ts";
 import { COPY_PASSES_MAX } from "../../src/cli/tool/bucket/copy/copier.ts";
-import { COMPARED_SAMPLES_MAX, SERIES_SAMPLES } from "../../src/cli/tool/import/stored-values.ts";
 import {
   COMPRESSED_BYTES_MAX,
   FRAME_BYTES_MAX,
@@ -275,11 +274,6 @@ const RULES_AND_TOOLS: readonly Row[] = [
     "A response to `tool import`",
     `${size(SPOOL_BYTES_MAX)} as chunks, with frames of ${size(FRAME_BYTES_MAX)} or lines of ${size(LINE_BYTES_MAX)}; unless streamed, ${size(COMPRESSED_BYTES_MAX)}, and ${size(UNCOMPRESSED_BYTES_MAX)} decompressed`,
     "The request is divided",
-  ),
-  fixed(
-    "Samples that `tool import` compares with the tenant's",
-    `${count(COMPARED_SAMPLES_MAX)}, where a series adds ${SERIES_SAMPLES}`,
-    "The tool says so, and reads back some of the rest",
   ),
   fixed(
     "Label pairs in an index of version 1 or 4",

@@ -1,6 +1,8 @@
 /** Reads a block of the source, a batch at a time and without its deleted samples. */
+import { maxOf, minOf } from "../../../base/arrays.ts";
 import { ByteWriter } from "../../../base/byte-writer.ts";
 import { OpError } from "../../../base/errors.ts";
+import type { TimeRange } from "../../../base/time-range.ts";
 import type { EncodedSeriesSet } from "../../../storage/encoded-series.ts";
 import { Block } from "../../../tsdb/block/block.ts";
 import type { Repair } from "../../../tsdb/block/block-scan.ts";
@@ -24,6 +26,11 @@ export interface Counts {
   readonly samples: number;
 }
 
+export interface Verified extends Counts {
+  /** Of its chunks, which may lie outside the range in meta.json. */
+  readonly range: TimeRange;
+}
+
 /** Called with the share of the work that is done, from 0 to 1. */
 export type OnProgress = (share: number) => void;
 
@@ -40,14 +47,17 @@ export async function verifyBlock(
   source: SourceBlock,
   onProgress: OnProgress,
   onLoss: (text: string) => void,
-): Promise<Counts> {
+): Promise<Verified> {
   const named: string[] = [];
   let [series, samples, unreadable] = [0, 0, 0];
+  const range = { minTimeMs: Infinity, maxTimeMs: -Infinity };
   const onUnreadable = (name: string, reason: string): void => {
     if (unreadable++ < NAMED_SERIES_MAX) named.push(harmless(`${name}: ${reason}`));
   };
   for await (const set of batchesOf(source, onProgress, { onUnreadable })) {
     samples += samplesIn(set);
+    range.minTimeMs = Math.min(range.minTimeMs, minOf(set.chunkMinTimesMs));
+    range.maxTimeMs = Math.max(range.maxTimeMs, maxOf(set.chunkMaxTimesMs));
     for (let i = 0; i < set.seriesCount; i++) {
       if (set.chunkOffsets[i] !== set.chunkOffsets[i + 1]) series++;
     }
@@ -60,7 +70,7 @@ export async function verifyBlock(
     const summary = `Left out ${unreadable} series of ${harmless(source.directory)} that cannot be read`;
     onLoss([summary, ...named].join("\n  "));
   }
-  return { series, samples };
+  return { series, samples, range };
 }
 
 export async function splitBlock(
@@ -71,21 +81,26 @@ export async function splitBlock(
   const labels = new ByteWriter();
   // `verifyBlock` has named them, and a series that has become unreadable since shows in the counts.
   for await (const set of batchesOf(source, onProgress, { onUnreadable: () => undefined })) {
-    const { symbolBytes, symbolOffsets, labelOffsets } = set;
     for (let series = 0; series < set.seriesCount; series++) {
-      const first = labelOffsets[series] as number;
-      const end = labelOffsets[series + 1] as number;
       labels.length = 0;
-      labels.uvarint(end - first);
-      for (let i = 2 * first; i < 2 * end; i++) {
-        const from = symbolOffsets[set.labels[i] as number] as number;
-        const to = symbolOffsets[(set.labels[i] as number) + 1] as number;
-        labels.uvarint(to - from);
-        labels.appendPart(symbolBytes, from, to);
-      }
+      writeSeriesLabels(set, series, labels);
       splitter.addChunks(labels.written, chunksOf(set, series, ALL_TIME));
       if (splitter.needsFlush) await splitter.flush();
     }
+  }
+}
+
+/** As a day splitter takes them. */
+export function writeSeriesLabels(set: EncodedSeriesSet, series: number, output: ByteWriter): void {
+  const { symbolBytes, symbolOffsets, labelOffsets } = set;
+  const first = labelOffsets[series] as number;
+  const end = labelOffsets[series + 1] as number;
+  output.uvarint(end - first);
+  for (let i = 2 * first; i < 2 * end; i++) {
+    const from = symbolOffsets[set.labels[i] as number] as number;
+    const to = symbolOffsets[(set.labels[i] as number) + 1] as number;
+    output.uvarint(to - from);
+    output.appendPart(symbolBytes, from, to);
   }
 }
 

@@ -12,14 +12,16 @@ import {
   type OnProgress,
   sizeBytesOf,
   splitBlock,
+  type Verified,
   verifyBlock,
 } from "./block-series.ts";
 import { connect } from "./destination.ts";
 import type { ExternalLabels } from "./external-labels.ts";
+import { OverlappingBlocks, overlappingRuns } from "./overlapping-blocks.ts";
 import { Progress } from "./progress.ts";
 import type { QueryClient } from "./query-client.ts";
 import { refuseReplicas, type SourcePart, UNCHECKED_REPLICA } from "./replica-check.ts";
-import { ResumeFile } from "./resume-file.ts";
+import { type Finished, ResumeFile } from "./resume-file.ts";
 import { Sender } from "./sender.ts";
 import type { Source, SourceBlock, SourceHead } from "./source.ts";
 import type { Scratch } from "./spill.ts";
@@ -41,6 +43,8 @@ const COLUMNS = [
   { title: "SERIES", align: "right" },
   { title: "SAMPLES", align: "right" },
 ] as const;
+
+type Send = Sender["send"];
 
 export interface ImportJob {
   readonly sources: readonly Source[];
@@ -64,7 +68,7 @@ export class Importer {
   readonly #machine: CommandMachine;
   readonly #nowMs: number;
   readonly #verdict: Verdict;
-  readonly #verified = new Map<SourceBlock, Counts>();
+  readonly #verified = new Map<SourceBlock, Verified>();
   readonly #heads: WalHead[] = [];
   #queries: QueryClient | undefined;
   #limits: TenantLimits | undefined;
@@ -324,38 +328,75 @@ export class Importer {
     });
     const sender = new Sender({ nowMs: this.#nowMs, partBytesMax }, scratch, client, stored);
     const heads = this.#heads.map(({ source }) => source);
-    const sizeBytes = totalBytes([...this.#verified.keys()], heads);
-    const progress = new Progress("Uploading", sizeBytes, this.#machine);
-    for (const head of this.#heads) {
-      const onProgress = this.#next(progress, logBytesOf(head.source));
-      let source = 0;
-      const { tally, probes, losses } = await sender.send(
-        this.#labelsOf().labels,
-        async (splitter) => {
-          const add = ({ labels, samples }: ReplayedSeries): Promise<void> | undefined => {
-            splitter.addSamples(labels, samples);
-            return splitter.needsFlush ? splitter.flush() : undefined;
-          };
-          source = await head.replay(add, onProgress, this.#verdict);
-        },
-      );
-      this.#verdict.add({ ...tally, source }, probes);
-      for (const loss of losses) this.#verdict.lose(loss);
-      await head.close();
-    }
-    for (const [block, { samples }] of this.#verified) {
-      const onProgress = this.#next(progress, sizeBytesOf(block));
-      const { labels } = this.#labelsOf(block);
-      const sent = await sender.send(labels, (splitter) => splitBlock(block, splitter, onProgress));
-      const tally = { ...sent.tally, source: samples };
-      this.#verdict.add(tally, sent.probes);
-      for (const loss of sent.losses) this.#verdict.lose(loss);
-      // A changed retention or a later run may let the others in, and a loss must be reported again.
-      const isFinal = tally.expired + tally.misdated + sent.losses.length === 0;
-      if (sent.lastUlid !== undefined && isFinal) {
-        await resume.add(block, { lastUlid: sent.lastUlid, tally, probes: sent.probes.slice(-1) });
+    const allBytes = totalBytes([...this.#verified.keys()], heads);
+    const progress = new Progress("Uploading", allBytes, this.#machine);
+    const all = [
+      ...this.#heads.map((it) => ({
+        source: it,
+        range: it.range,
+        sizeBytes: logBytesOf(it.source),
+      })),
+      ...[...this.#verified].map(([it, { range }]) => ({
+        source: it,
+        range,
+        sizeBytes: sizeBytesOf(it),
+      })),
+    ];
+    for (const run of overlappingRuns(all)) {
+      const overlapping = new OverlappingBlocks(run, scratch);
+      const finished: [SourceBlock, Finished][] = [];
+      try {
+        for (const { source, sizeBytes } of run) {
+          const onProgress = this.#next(progress, sizeBytes);
+          const send: Send = (labels, add) => sender.send(labels, add, overlapping);
+          if (source instanceof WalHead) await this.#sendHead(source, send, onProgress);
+          else {
+            const done = await this.#sendBlock(source, send, onProgress);
+            if (done !== undefined) finished.push([source, done]);
+          }
+        }
+        const loss = await overlapping.loss();
+        if (loss !== undefined) this.#verdict.lose(loss);
+        // Only now, or a resumed import would not compare them.
+        else for (const [block, done] of finished) await resume.add(block, done);
+      } finally {
+        await overlapping.close();
       }
     }
+  }
+
+  async #sendHead(head: WalHead, send: Send, onProgress: OnProgress): Promise<void> {
+    let source = 0;
+    const { tally, probes, losses } = await send(this.#labelsOf().labels, async (splitter) => {
+      const add = ({ labels, samples }: ReplayedSeries): Promise<void> | undefined => {
+        splitter.addSamples(labels, samples);
+        return splitter.needsFlush ? splitter.flush() : undefined;
+      };
+      source = await head.replay(add, onProgress, this.#verdict);
+    });
+    this.#verdict.add({ ...tally, source }, probes);
+    for (const loss of losses) this.#verdict.lose(loss);
+    await head.close();
+  }
+
+  /** Undefined: a resumed import must send it again. */
+  async #sendBlock(
+    block: SourceBlock,
+    send: Send,
+    onProgress: OnProgress,
+  ): Promise<Finished | undefined> {
+    const { lastUlid, probes, losses, ...sent } = await send(
+      this.#labelsOf(block).labels,
+      (splitter) => splitBlock(block, splitter, onProgress),
+    );
+    const tally = { ...sent.tally, source: (this.#verified.get(block) as Verified).samples };
+    this.#verdict.add(tally, probes);
+    for (const loss of losses) this.#verdict.lose(loss);
+    // A changed retention or a later run may let the others in, and a loss must be reported again.
+    const isFinal = tally.expired + tally.misdated + losses.length === 0;
+    return lastUlid !== undefined && isFinal
+      ? { lastUlid, tally, probes: probes.slice(-1) }
+      : undefined;
   }
 }
 

@@ -4,6 +4,7 @@
  */
 import { ByteWriter } from "../../../base/byte-writer.ts";
 import { overlaps, type TimeRange } from "../../../base/time-range.ts";
+import type { EncodedChunk } from "../../../kernel/host/chunk-kernel.ts";
 import { formatLabels, METRIC_NAME } from "../../../model/labels.ts";
 import type { EncodedSeriesSet } from "../../../storage/encoded-series.ts";
 import { mix32 } from "../../../tsdb/block/hash.ts";
@@ -34,31 +35,37 @@ export interface Finding {
 /** Adds the samples of `set` that a merge of each series' chunks replaces by another value. */
 export function countConflicts(set: EncodedSeriesSet, codec: SampleCodec, found: Finding): void {
   for (let series = 0; series < set.seriesCount; series++) {
-    const chunks = chunksOf(set, series, ALL_TIME);
-    if (chunks.every(({ minTimeMs }, i) => minTimeMs > (chunks[i - 1]?.maxTimeMs ?? -1))) continue;
-    const kept = valuesOf(codec.decode(chunks));
-    for (const chunk of chunks) {
-      for (const [timeMs, value] of valuesOf(codec.decode([chunk]))) {
-        if (kept.get(timeMs) === value) continue;
-        found.count++;
-        found.example ??= formatLabels(queryableLabels(set, series) ?? []);
-      }
-    }
+    found.count += conflictsIn(chunksOf(set, series, ALL_TIME), codec);
+    if (found.count > 0) found.example ??= formatLabels(queryableLabels(set, series) ?? []);
   }
 }
 
-/** By time, without stale markers. Chunks of equal histograms may differ in hints and empty buckets. */
-function valuesOf(samples: Samples): Map<number, string> {
-  const values = new Map<number, string>();
-  for (const [i, timeMs] of samples.times.entries()) {
-    if (rankAt(samples, i) === 0) continue;
-    const message = histogramAt(samples, i);
-    const histogram = message && decodeHistogram(message).histogram;
-    const counts = histogram && [histogram.positiveBuckets, histogram.negativeBuckets];
-    const rest = histogram && `${histogram.count} ${counts?.flat().filter(Boolean).join()}`;
-    values.set(timeMs, `${samples.values[i]} ${rest}`);
+/** The same for the chunks of one series, sorted by their start. Stale markers do not count. */
+export function conflictsIn(chunks: readonly EncodedChunk[], codec: SampleCodec): number {
+  if (chunks.every(({ minTimeMs }, i) => minTimeMs > (chunks[i - 1]?.maxTimeMs ?? -1))) return 0;
+  const merged = codec.decode(chunks);
+  // Decoding overwrites the columns.
+  const kept = { ...merged, times: merged.times.slice(), values: merged.values.slice() };
+  let [count, first] = [0, 0];
+  for (const chunk of chunks) {
+    const own = codec.decode([chunk]);
+    while ((kept.times[first] as number) < chunk.minTimeMs) first++;
+    for (let i = 0, at = first; i < own.times.length; i++) {
+      while ((kept.times[at] as number) < (own.times[i] as number)) at++;
+      const [value, other] = [own.values[i], kept.values[at]];
+      const isEqual = value === other || Object.is(value, other);
+      if (!(isEqual && bucketsAt(own, i) === bucketsAt(kept, at)) && rankAt(own, i) > 0) count++;
+    }
   }
-  return values;
+  return count;
+}
+
+/** Undefined for a float. Chunks of equal histograms may differ in hints and empty buckets. */
+function bucketsAt(samples: Samples, index: number): string | undefined {
+  const message = histogramAt(samples, index);
+  if (message === undefined) return undefined;
+  const { count, positiveBuckets, negativeBuckets } = decodeHistogram(message).histogram;
+  return `${count} ${[positiveBuckets, negativeBuckets].flat().filter(Boolean).join()}`;
 }
 
 interface Note extends TimeRange {

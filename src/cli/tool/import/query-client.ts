@@ -167,7 +167,7 @@ export async function connectQueries(
   if (found === undefined) return queries;
   const text = `cannot query ${queries.url} (${found.problem}). Pass the URL of Grafana's data source as --query-url, and a token with the scope read`;
   if (flag !== undefined || found.isPassing) throw new CommandError(text);
-  machine.err(`warning: the data will not be read back: ${text}`);
+  machine.err(`warning: the data will not be read back, nor compared with the tenant's: ${text}`);
   return undefined;
 }
 

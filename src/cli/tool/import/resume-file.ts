@@ -21,8 +21,6 @@ const TALLY = z.object({
   uploaded: z.number(),
   present: z.number(),
   uncounted: z.number(),
-  /** Blocks of the source of which not all samples were compared with the tenant's. */
-  uncompared: z.number().default(0),
   sentSeries: z.number(),
   storedSeries: z.number(),
   storedSamples: z.number(),
@@ -58,7 +56,7 @@ const STATE = z.object({
   ),
 });
 
-type Finished = z.infer<typeof STATE>["blocks"][string];
+export type Finished = z.infer<typeof STATE>["blocks"][string];
 
 export class ResumeFile {
   readonly #files: FileSystem;

@@ -5,11 +5,12 @@ import { harmless } from "../table.ts";
 import { DaySplitter, type SplitterOptions } from "./day-splitter.ts";
 import type { ExternalLabels } from "./external-labels.ts";
 import { countConflicts, type Finding, SplitSeries } from "./merged-series.ts";
+import type { OverlappingBlocks } from "./overlapping-blocks.ts";
 import { type PartBlock, PartBlocks } from "./part-block.ts";
 import type { Probe } from "./probes.ts";
 import { emptyTally, type Tally } from "./resume-file.ts";
 import type { Scratch } from "./spill.ts";
-import type { StoredValues } from "./stored-values.ts";
+import type { Comparison, StoredValues } from "./stored-values.ts";
 import type { UploadClient } from "./upload-client.ts";
 
 export interface Sent {
@@ -44,9 +45,11 @@ export class Sender {
     this.#blocks = new PartBlocks(scratch);
   }
 
+  /** `others`: compares the series with those of other blocks. */
   async send(
     labels: ExternalLabels,
     addSeries: (splitter: DaySplitter) => Promise<void>,
+    others?: OverlappingBlocks,
   ): Promise<Sent> {
     const sent: { tally: Tally; lastUlid: string | undefined; probes: Probe[] } = {
       tally: emptyTally(),
@@ -55,14 +58,15 @@ export class Sender {
     };
     let upload: Promise<void> = Promise.resolve();
     const conflicts: Finding = { count: 0 };
-    const differing: Finding = { count: 0 };
+    const compared: Comparison = { differing: { count: 0 }, uncompared: { count: 0 } };
     const split = new SplitSeries(labels, this.#scratch);
     const options = { ...this.#options, onSeries: split.add.bind(split) };
     const splitter = new DaySplitter(options, this.#scratch, async (part) => {
       await split.endPart();
       const block = await this.#blocks.build(part, labels, async (set, merged) => {
         if (merged !== set) countConflicts(set, this.#codec, conflicts);
-        await this.#stored?.compare(merged, differing);
+        await this.#stored?.compare(merged, compared);
+        await others?.add(merged);
       });
       await upload;
       upload = this.#upload(block, sent.tally).then((isStored) => {
@@ -85,9 +89,7 @@ export class Sender {
     }
     sent.tally.misdated = splitter.misdated;
     sent.tally.conflicting = conflicts.count;
-    this.#stored?.endBlock();
-    if (this.#stored?.isPartial) sent.tally.uncompared++;
-    return { ...sent, losses: lossesOf(conflicts, overlapping, differing) };
+    return { ...sent, losses: lossesOf(conflicts, overlapping, compared) };
   }
 
   async #upload(block: PartBlock, tally: Tally): Promise<boolean> {
@@ -107,7 +109,11 @@ export class Sender {
   }
 }
 
-function lossesOf(conflicts: Finding, overlapping: Finding, differing: Finding): string[] {
+function lossesOf(
+  conflicts: Finding,
+  overlapping: Finding,
+  { differing, uncompared }: Comparison,
+): string[] {
   const cause =
     "Two series of the source get the same labels if only one has an external label itself. To keep both, import with another name or value for that label.";
   const losses: string[] = [];
@@ -124,6 +130,11 @@ function lossesOf(conflicts: Finding, overlapping: Finding, differing: Finding):
   if (differing.count > 0) {
     losses.push(
       `${differing.count} samples differ from those that the tenant has for their series and time, and queries return only one value: ${harmless(differing.example ?? "")}.\nTo replace samples, delete them first. To keep both, import with an external label.`,
+    );
+  }
+  if (uncompared.count > 0) {
+    losses.push(
+      `${uncompared.count} samples were not compared with those that the tenant may have for their series and time, because ${uncompared.example}.\nIf the two differ, queries return only one value. Keep the source, and import again once the cause is fixed.`,
     );
   }
   return losses;

@@ -3,102 +3,89 @@
  * queries return only one of them, and the counts would not show it.
  */
 import { maxOf, minOf } from "../../../base/arrays.ts";
-import { overlaps, type TimeRange } from "../../../base/time-range.ts";
+import type { TimeRange } from "../../../base/time-range.ts";
 import { secondText } from "../../../base/time-text.ts";
 import { formatLabels } from "../../../model/labels.ts";
 import type { EncodedSeriesSet } from "../../../storage/encoded-series.ts";
+import { formatSeries } from "../../../storage/opaque-chunks.ts";
 import { chunkSampleCount } from "../../../tsdb/block/chunk-writer.ts";
 import { dayOf } from "../../../tsdb/block/pack-chunks.ts";
 import { rankAt, SampleCodec } from "../../../tsdb/block/sample-codec.ts";
 import { chunksOf } from "../../../tsdb/block/series-chunks.ts";
+import { harmless } from "../table.ts";
 import type { Finding } from "./merged-series.ts";
 import { queryableLabels } from "./probes.ts";
-import type { QueryClient } from "./query-client.ts";
-import { queryableSinceMs } from "./tenant-limits.ts";
+import type { QueryClient, QueryProblem } from "./query-client.ts";
+import { exactSinceMs } from "./tenant-limits.ts";
 import type { Target } from "./verdict.ts";
 
 const DAY_MS = 86_400_000;
-/** Of a whole import. A sample costs many times more in a query than in an upload, and senders may have written months to both servers. */
-export const COMPARED_SAMPLES_MAX = 10_000_000;
-/** What it costs to look for a series, in samples. */
-export const SERIES_SAMPLES = 50;
 const SAMPLES_AT_ONCE = 200_000;
+
+export interface Comparison {
+  readonly differing: Finding;
+  /** Its example is the reason. A failure takes many retries, so after one the rest of the block is only counted. */
+  readonly uncompared: Finding & { failure?: QueryProblem };
+}
 
 export class StoredValues {
   readonly #queries: QueryClient;
-  /** Before this time a query may return means, or nothing. */
   readonly #sinceMs: number;
   readonly #codec = new SampleCodec();
   /** Whether the tenant had series on a day before this import uploaded any. */
   readonly #hadDay = new Map<number, boolean>();
-  /** Of the source's finished blocks, and of the present one. */
-  readonly #sent: TimeRange[] = [];
-  #sending = { minTimeMs: Infinity, maxTimeMs: -Infinity };
-  #samplesLeft: number;
-  /** Samples that the tenant may have too were left uncompared. */
-  isPartial = false;
 
   /** Undefined if the tenant cannot be queried. */
   static of({ queries, limits, nowMs }: Target): StoredValues | undefined {
-    return queries && new StoredValues(queries, limits ? queryableSinceMs(limits, nowMs) : 0);
+    return queries && new StoredValues(queries, limits ? exactSinceMs(limits, nowMs) : 0);
   }
 
-  constructor(queries: QueryClient, sinceMs: number, samplesMax: number = COMPARED_SAMPLES_MAX) {
+  private constructor(queries: QueryClient, sinceMs: number) {
     this.#queries = queries;
     this.#sinceMs = sinceMs;
-    this.#samplesLeft = samplesMax;
   }
 
   /** `set` lies within one day, and the chunks of a series do not overlap. */
-  async compare(set: EncodedSeriesSet, found: Finding): Promise<void> {
+  async compare(set: EncodedSeriesSet, found: Comparison): Promise<void> {
     const minTimeMs = Math.max(minOf(set.chunkMinTimesMs), Math.ceil(this.#sinceMs));
     const range = { minTimeMs, maxTimeMs: maxOf(set.chunkMaxTimesMs) };
-    if (this.isPartial || minTimeMs > range.maxTimeMs || !(await this.#mayOverlap(range))) return;
-    for (let from = 0, to = 0; from < set.seriesCount && !this.isPartial; from = to) {
+    if (minTimeMs > range.maxTimeMs || !(await this.#mayHaveDay(dayOf(minTimeMs)))) return;
+    for (let from = 0, to = 0; from < set.seriesCount; from = to) {
       for (let samples = 0; to < set.seriesCount && samples < SAMPLES_AT_ONCE; to++) {
-        const end = set.chunkOffsets[to + 1] as number;
-        for (let chunk = set.chunkOffsets[to] as number; chunk < end; chunk++) {
-          samples += chunkSampleCount(set, chunk);
-        }
+        samples += samplesOf(set, to);
       }
-      if (this.#samplesLeft <= 0) this.isPartial = true;
-      else await this.#compareSeries(set, [from, to], range, found);
+      await this.#compareSeries(set, [from, to], range, found);
     }
   }
 
-  /** The next block of the source may overlap this one. */
-  endBlock(): void {
-    this.#sent.push(this.#sending);
-    this.#sending = { minTimeMs: Infinity, maxTimeMs: -Infinity };
-  }
-
-  async #mayOverlap(range: TimeRange): Promise<boolean> {
-    this.#sending.minTimeMs = Math.min(this.#sending.minTimeMs, range.minTimeMs);
-    this.#sending.maxTimeMs = Math.max(this.#sending.maxTimeMs, range.maxTimeMs);
-    const day = dayOf(range.minTimeMs);
+  async #mayHaveDay(day: number): Promise<boolean> {
     const whole = { minTimeMs: day * DAY_MS, maxTimeMs: (day + 1) * DAY_MS - 1 };
     const hadDay = this.#hadDay.get(day) ?? (await this.#queries.mayHaveSeries(whole));
     this.#hadDay.set(day, hadDay);
-    return hadDay || this.#sent.some((other) => overlaps(other, range));
+    return hadDay;
   }
 
   async #compareSeries(
     set: EncodedSeriesSet,
     [from, to]: readonly [number, number],
     range: TimeRange,
-    found: Finding,
+    { differing: found, uncompared }: Comparison,
   ): Promise<void> {
     const all = Array.from({ length: to - from }, (_, i) => from + i).flatMap((index) => {
       const labels = queryableLabels(set, index);
-      return labels === undefined ? [] : [{ index, labels }];
+      if (labels !== undefined) return [{ index, labels }];
+      uncompared.count += samplesOf(set, index);
+      uncompared.example ??= `no selector can name ${harmless(formatSeries(set, index))}`;
+      return [];
     });
-    const stored = await this.#queries.readAll(all, range);
+    const stored = uncompared.failure ?? (await this.#queries.readAll(all, range));
     if ("problem" in stored) {
-      this.isPartial = true;
+      for (const { index } of all) uncompared.count += samplesOf(set, index);
+      uncompared.example = stored.problem;
+      uncompared.failure = stored;
       return;
     }
     for (const [{ index, labels }, theirs] of stored) {
-      this.#samplesLeft -= SERIES_SAMPLES + theirs.size;
       if (theirs.size === 0) continue;
       const own = this.#codec.decode(chunksOf(set, index, range));
       for (let i = 0; i < own.times.length; i++) {
@@ -110,4 +97,13 @@ export class StoredValues {
       }
     }
   }
+}
+
+function samplesOf(set: EncodedSeriesSet, series: number): number {
+  let samples = 0;
+  const end = set.chunkOffsets[series + 1] as number;
+  for (let chunk = set.chunkOffsets[series] as number; chunk < end; chunk++) {
+    samples += chunkSampleCount(set, chunk);
+  }
+  return samples;
 }

@@ -46,12 +46,17 @@ export function expiryMs(limits: TenantLimits, nowMs: number): number {
   return nowMs - periodMs;
 }
 
-/** Retention may have removed, or a limit may hide, a sample before this time. */
-export function queryableSinceMs(limits: TenantLimits, nowMs: number): number {
+/** Before this time a query may return means in place of samples. */
+export function exactSinceMs(limits: TenantLimits, nowMs: number): number {
   const { compactor_retention_raw: rawMs, compactor_retention_5m: copiesMs } = limits;
   const hasCopies = limits.compactor_downsampling_enabled;
+  return nowMs - Math.max(rawMs || Infinity, hasCopies ? copiesMs || Infinity : 0);
+}
+
+/** Retention may have removed, or a limit may hide, a sample before this time. */
+export function queryableSinceMs(limits: TenantLimits, nowMs: number): number {
   const periodsMs = [
-    hasCopies ? Math.max(rawMs || Infinity, copiesMs || Infinity) : rawMs,
+    nowMs - exactSinceMs(limits, nowMs),
     limits.compactor_blocks_retention_period,
     limits.max_query_lookback,
     ...limits.compactor_series_retention.map(({ period }) => period),

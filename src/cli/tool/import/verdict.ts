@@ -84,7 +84,8 @@ export class Verdict {
     if (read === "failed") return this.#end(false);
     const except = expired > 0 ? `, except for ${expired} samples older than the retention` : "";
     const unread = read === "skipped" ? ", but nothing was read back" : "";
-    if (this.hasLosses) out("The import is incomplete: some samples were left out.");
+    if (this.hasLosses)
+      out("The import is incomplete: some samples were left out, or could not be checked.");
     else if (isCounted) out(`The counts match${except}${unread}.`);
     if (!isCounted) {
       err(
@@ -104,9 +105,6 @@ export class Verdict {
       out(
         `Merged ${duplicate - conflicting} samples of series that the external labels made equal.`,
       );
-    }
-    if (this.#tally.uncompared > 0) {
-      out("The tenant had samples of these times, and only some were compared with the source's.");
     }
     const samples = source - duplicate - misdated - expired;
     if (samples === 0) {

@@ -130,7 +130,7 @@ function encodeLabels(labels: Labels): Uint8Array {
 }
 
 /** Undefined if no selector can name the series. */
-function decodeLabels(bytes: Uint8Array): Labels | undefined {
+export function decodeLabels(bytes: Uint8Array): Labels | undefined {
   const reader = new SectionReader(bytes, "the import's temporary file", 0);
   const labels: Label[] = [];
   for (let left = reader.uvarint(); left > 0; left--) {

@@ -1,5 +1,6 @@
 /** `muninn tool import` between a disk and a compactor, both in memory. */
 import { Registry } from "prom-client";
+import { maxOf, minOf } from "../../../../src/base/arrays.ts";
 import { SeededRandom } from "../../../../src/base/random.ts";
 import { CommandError } from "../../../../src/cli/command.ts";
 import { importTool } from "../../../../src/cli/tool/import/import.ts";
@@ -114,8 +115,8 @@ export class Rig {
     const fixtures = series.map(([labels, samples]) => ({ labels, chunks: mixedChunks(samples) }));
     await writeBlock(this.disk, `data/${ulid}`, seriesSource(fixtures), {
       ulid,
-      minTimeMs: Math.min(...times),
-      maxTimeMs: maxTimeMs ?? Math.max(...times) + 1,
+      minTimeMs: minOf(times),
+      maxTimeMs: maxTimeMs ?? maxOf(times) + 1,
       compaction: { level: 1, sources: [ulid], ...compaction },
       thanos: { labels: {}, resolutionMs: 0, source: "" },
     });

@@ -1,13 +1,9 @@
 /** Series of the source that have equal labels once the external ones are added, and the tenant's series with their labels. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { QueryClient } from "../../../../src/cli/tool/import/query-client.ts";
-import { StoredValues } from "../../../../src/cli/tool/import/stored-values.ts";
-import { type AnySample, mixedChunks } from "../../../testkit/encoded-series.ts";
+import type { AnySample } from "../../../testkit/encoded-series.ts";
 import { histogram } from "../../../testkit/histograms.ts";
-import { seriesSet } from "../../../testkit/series-set.ts";
-import { TestClock } from "../../../testkit/test-clock.ts";
-import { HOUR_MS, NOW_MS } from "./fixture.ts";
+import { DAY_MS, HOUR_MS, NOW_MS } from "./fixture.ts";
 import { SOURCE, type SourceSeries, UrlRig } from "./url-fixture.ts";
 
 type Values = readonly (AnySample[1] | undefined)[];
@@ -72,36 +68,74 @@ test("in different blocks they are a loss if their times overlap", async () => {
   }
 });
 
-test("one value that differs from the tenant's or another block's is a loss [slow]", async () => {
-  const blockOf = (value: number): SourceSeries[] =>
-    Array.from({ length: 40 }, (_, id) =>
-      seriesOf({ id: String(100 + id) }, [1, id === 13 ? value : 2, Number.NaN]),
-    );
-  const loss = /1 samples differ .*m\{id="113"\} has \d at 2024-10-04T11:00:15Z, and the source \d/;
-  const rig = new UrlRig();
+const blockOf = (value: number): SourceSeries[] =>
+  Array.from({ length: 40 }, (_, id) =>
+    seriesOf({ id: String(100 + id) }, [1, id === 13 ? value : 2, Number.NaN]),
+  );
+
+test("one value that differs from the tenant's is a loss [slow]", async () => {
+  // Such a retention does not keep the other series from being compared.
+  const rig = new UrlRig({ compactorSeriesRetention: [{ selector: "other", periodMs: 60_000 }] });
   await rig.block(1, blockOf(2));
   assert.equal((await rig.run("data")).code, 0);
   assert.equal((await rig.run("data")).code, 0);
-  const both = new UrlRig();
-  await both.block(1, blockOf(2));
-  await both.block(2, blockOf(7));
   rig.series = blockOf(7);
-  for (const { code, text } of [await rig.run(SOURCE, "--start=1d"), await both.run("data")]) {
-    assert.equal(code, 1, text);
-    assert.match(text, loss);
-    assert.doesNotMatch(text, /counts match/);
+  const { code, text } = await rig.run(SOURCE, "--start=1d");
+  assert.equal(code, 1, text);
+  assert.match(
+    text,
+    /1 samples differ .*m\{id="113"\} has \d at 2024-10-04T11:00:15Z, and the source \d/,
+  );
+  assert.doesNotMatch(text, /counts match/);
+});
+
+test("the source's blocks are compared with each other, also when queries show none and after a resumption", async () => {
+  for (const value of [2, 7]) {
+    const rig = new UrlRig();
+    await rig.block(1, blockOf(2));
+    // It lies between the two in the order of the uploads.
+    await rig.block(2, [seriesOf({ id: "x" }, [1, 2])]);
+    await rig.block(3, [seriesOf({ id: "113" }, [undefined, value])]);
+    let starts = 0;
+    rig.proxy = async ({ url, form }, pass) => {
+      if (url.endsWith("/start") && ++starts === 3) return { status: 400, body: "interrupted" };
+      return form ? { status: 404, body: "" } : await pass();
+    };
+    assert.match((await rig.run("data")).text, /The import has stopped/);
+    const { code, text } = await rig.run("data");
+    assert.equal(code, value === 2 ? 0 : 1, text);
+    assert.equal(/1 samples differ .* another block .*m\{id="113"\}/.test(text), value === 7);
   }
 });
 
-test("the comparison with the tenant ends at its limit, and knows that", async () => {
-  const [labels, samples] = seriesOf({}, [1]);
-  const data = { result: [{ metric: labels, values: [[samples[0]![0] / 1000, "2"]] }] };
-  const http = { request: async () => ({ status: 200, body: JSON.stringify({ data }) }) };
-  const queries = new QueryClient({ url: "", tenant: "t", http }, { clock: new TestClock() });
-  const stored = new StoredValues(queries, 0, 1);
-  const found = { count: 0 };
-  for (const isPartial of [false, true]) {
-    await stored.compare(seriesSet([{ labels, chunks: mixedChunks(samples) }]), found);
-    assert.deepEqual([found.count, stored.isPartial], [1, isPartial]);
-  }
+test("the comparison with the tenant reaches the last of many samples [slow]", async () => {
+  const times = Array.from({ length: 1000 }, (_, i) => NOW_MS - DAY_MS + 1000 * i);
+  const rig = new UrlRig();
+  await rig.block(
+    1,
+    Array.from({ length: 450 }, (_, id) => [
+      { __name__: "m", id: String(100 + id) },
+      times.map((timeMs) => [timeMs, 1]),
+    ]),
+  );
+  const result = [{ metric: { __name__: "m", id: "549" }, values: [[times.at(-1)! / 1000, "2"]] }];
+  rig.proxy = async ({ form }, pass) => {
+    if (form === undefined || form["query"] === "1") return await pass();
+    return { status: 200, body: JSON.stringify({ data: { result } }) };
+  };
+  assert.match((await rig.run("data", "--allow-overlap")).text, /1 samples differ .*id="549"/);
+});
+
+test("samples that cannot be compared with the tenant's are counted, and the import fails", async () => {
+  const rig = new UrlRig();
+  await rig.block(1, blockOf(2));
+  assert.equal((await rig.run("data")).code, 0);
+  rig.proxy = async ({ form }, pass) => {
+    const isUploaded = rig.events.some((event) => event.endsWith("/start"));
+    return form?.["time"] && !isUploaded ? { status: 422, body: "a limit" } : await pass();
+  };
+  const { code, text } = await rig.run("data", "--allow-overlap");
+  assert.equal(code, 1, text);
+  assert.match(text, /120 samples were not compared .* the query for m.* 422: a limit/);
+  assert.doesNotMatch(text, /counts match/);
 });

@@ -2,7 +2,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import * as fc from "fast-check";
+import snappy from "snappyjs";
 import { halvesOf, questionOf, WHOLE_DAY } from "../../../../src/cli/tool/import/url/pieces.ts";
+import { crc32c } from "../../../../src/kernel/host/crc32c.ts";
 import { compileMatcher } from "../../../../src/model/compiled-matcher.ts";
 import { STALE_BITS } from "../../../../src/wire/histogram.ts";
 import { decodeReadFrame } from "../../../../src/wire/remote-read.ts";
@@ -253,12 +255,53 @@ test("VictoriaMetrics' newest samples wait for the exact ones that a sender has 
     };
     const { code, text } = await rig.run(EXPORT, "--start=1d");
     assert.equal(code, 0, text);
+    assert.doesNotMatch(text, /rounding/);
     rig.series = scrapes(...exact);
     assert.deepEqual((await rig.stored()).series, rig.expected);
   }
   // Without a sender the wait ends.
   const text = await assertImported(rigWith(scrapes(0.5, 1.5, 2.5)), EXPORT, "--start=1d");
-  assert.match(text, /Waiting for senders/);
+  assert.match(text, /Waiting for senders.*\n3 samples keep VictoriaMetrics' rounding/s);
+});
+
+test("rounded samples after the last that a silent sender delivered are counted", async () => {
+  const scrapes = (...values: number[]): SourceSeries[] => [
+    [{ __name__: "a" }, values.map((value, i) => [NOW_MS - HOUR_MS + 15_000 * i, value])],
+  ];
+  const rig = rigWith(scrapes(0.5));
+  assert.doesNotMatch(await assertImported(rig, EXPORT, "--start=1d"), /rounding/);
+  rig.series = scrapes(0.5, 1.5, 2, 2.5);
+  const { code, text } = await rig.run(EXPORT, "--start=1d");
+  assert.equal(code, 0, text);
+  assert.match(text, /\n2 samples keep VictoriaMetrics' rounding/);
+});
+
+test("labels that are not UTF-8 are a loss or stop the import, and a real U+FFFD does neither [slow]", async () => {
+  for (const [url, format] of [
+    [EXPORT, "chunks"],
+    [SOURCE, "chunks"],
+    [SOURCE, "samples"],
+  ] as const) {
+    const rig = rigWith([
+      [{ __name__: "a", city: "\uFFFD" }, [[NOW_MS - HOUR_MS, 1]]],
+      [{ __name__: "a", city: "M~nchen" }, [[NOW_MS - HOUR_MS, 1]]],
+      [{ __name__: "a", city: "M^nchen" }, [[NOW_MS - 2 * HOUR_MS, 1]]],
+    ]);
+    rig.format = format;
+    await assertImported(rig, url, "--start=1d");
+    rig.damage = (body) => {
+      const isSnappy = format === "samples";
+      const text = (isSnappy ? Buffer.from(snappy.uncompress(body)) : body).toString("latin1");
+      const bytes = Buffer.from(text.replace("M~n", "M\xfcn").replace("M^n", "M\xf6n"), "latin1");
+      // Each frame is shorter than 128 bytes, and has a checksum.
+      for (let at = 0; url === SOURCE && !isSnappy && at < bytes.length; at += 5 + bytes[at]!) {
+        bytes.writeUInt32BE(crc32c(bytes.subarray(at + 5, at + 5 + bytes[at]!)), at + 1);
+      }
+      return isSnappy ? Buffer.from(snappy.compress(bytes)) : bytes;
+    };
+    const loss = /2 samples are of series whose labels are not UTF-8, such as a\{city="M.+nchen"/;
+    await assertStopped(rig, url === EXPORT ? loss : /malformed .* utf-8/, url, "--start=1d");
+  }
 });
 
 test("samples in the future are a loss, unless they are about to be present or not selected", async () => {

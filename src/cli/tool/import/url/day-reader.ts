@@ -12,7 +12,7 @@ import { RETRIES_MS } from "../upload-client.ts";
 import { DAY_MS, everyName, halvesOf, type Piece, questionOf, WHOLE_DAY } from "./pieces.ts";
 import { matchersOf, type Protocol } from "./protocol.ts";
 import { incomplete, type SourceClient, SourceFailure } from "./source-client.ts";
-import type { SourceCounts, Spool } from "./spool.ts";
+import { addCounts, noCounts, type SourceCounts, type Spool } from "./spool.ts";
 
 export interface RemoteSource {
   readonly client: SourceClient;
@@ -74,7 +74,7 @@ export class DayReader {
     check?: (examples: readonly SeriesTimes[]) => Promise<void>,
   ): Promise<SourceCounts> {
     const pieces = this.#pieces;
-    const sum = { samples: 0, repeated: 0, conflicting: 0 };
+    const sum = noCounts();
     let names: string[] | undefined;
     for (let at = 0; at < pieces.length;) {
       const piece = pieces[at] as Piece;
@@ -95,9 +95,7 @@ export class DayReader {
       const counts = await this.#spool.replay(splitter, (share) =>
         onProgress((done + share) / pieces.length),
       );
-      sum.samples += counts.samples;
-      sum.repeated += counts.repeated;
-      sum.conflicting += counts.conflicting;
+      addCounts(sum, counts);
     }
     await this.#spool.clear();
     return sum;

@@ -46,10 +46,16 @@ export class ExactValues {
     this.#beganMs = machine.clock.nowMs();
   }
 
-  /** Replaces rounded values in place. `range` has the samples, and lies within one day unless it is in the future. */
-  async restore(all: readonly Rounded[], range: TimeRange): Promise<void> {
+  /**
+   * Replaces rounded values in place. `range` has the samples, and lies within one day unless it is in the future. Returns how many
+   * stay rounded although a sender may yet deliver them.
+   */
+  async restore(all: readonly Rounded[], range: TimeRange): Promise<number> {
     const wanted = all.filter((series) => lastRoundedMs(series) <= this.#beganMs);
-    let late = await this.#restore(wanted, range);
+    const behind = await this.#restore(wanted, range);
+    const isRecent = ([series]: [Rounded, number]): boolean => this.#isRecent(series);
+    let late = new Map(behind.entries().filter(isRecent));
+    const undelivered = roundedAfter(behind) - roundedAfter(late);
     while (late.size > 0 && (await this.#pause())) {
       const before = late;
       this.#dayMs = Number.NaN;
@@ -58,9 +64,14 @@ export class ExactValues {
         (late.get(series) ?? Infinity) > newestMs;
       if (before.entries().some(hasAdvanced)) this.#prolong();
     }
+    return undelivered + roundedAfter(late);
   }
 
-  /** Returns the series whose last samples may be in flight, with the time of the tenant's newest. */
+  #isRecent(series: Rounded): boolean {
+    return lastRoundedMs(series) > this.#beganMs - IN_FLIGHT_MS;
+  }
+
+  /** Returns the series whose last samples a sender may still have, with the time of the tenant's newest. */
   async #restore(all: readonly Rounded[], range: TimeRange): Promise<Map<Rounded, number>> {
     const stored =
       all.length > 0 && (await this.#mayHaveDay(range)) ? await this.#read(all, range) : [];
@@ -68,10 +79,10 @@ export class ExactValues {
     for (const [i, series] of all.entries()) {
       const exact = stored[i] ?? NOTHING;
       if (exact.size > 0) replaceRounded(series.samples, exact);
-      const lastMs = lastRoundedMs(series);
-      if (!(lastMs > this.#beganMs - IN_FLIGHT_MS)) continue;
+      // Of an older series that the tenant lacks, nothing suggests a sender.
+      if (exact.size === 0 && !this.#isRecent(series)) continue;
       const newestMs = maxOf(exact.keys());
-      if (newestMs < lastMs) late.set(series, newestMs);
+      if (newestMs < lastRoundedMs(series)) late.set(series, newestMs);
     }
     return late;
   }
@@ -126,6 +137,17 @@ function mayBeRounded(value: number): boolean {
 /** NaN if it has no such value. */
 function lastRoundedMs({ samples }: Rounded): number {
   return samples.times[samples.values.findLastIndex(mayBeRounded)] ?? Number.NaN;
+}
+
+/** `newest`: the time of the tenant's newest sample of each series. */
+function roundedAfter(newest: ReadonlyMap<Rounded, number>): number {
+  let count = 0;
+  for (const [{ samples }, newestMs] of newest) {
+    for (let i = samples.times.length - 1; (samples.times[i] as number) > newestMs; i--) {
+      if (mayBeRounded(samples.values[i] as number)) count++;
+    }
+  }
+  return count;
 }
 
 function replaceRounded({ times, values }: Samples, stored: Stored): void {

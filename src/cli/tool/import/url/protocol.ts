@@ -5,10 +5,15 @@ import type { Matcher } from "../../../../model/matchers.ts";
 import type { Samples } from "../../../../tsdb/block/sample-codec.ts";
 import type { ReadChunk, ReadQuestion } from "../../../../wire/remote-read.ts";
 
-export type RemoteSeries =
-  | { readonly labels: readonly Label[]; readonly chunks: readonly ReadChunk[] }
+export type RemoteSeries = {
+  readonly labels: readonly Label[];
+  /** Its labels had bytes that are not UTF-8, which became U+FFFD. In remote read they are malformed. */
+  readonly isRenamed?: boolean;
+} & (
+  | { readonly chunks: readonly ReadChunk[] }
   /** Times may repeat. */
-  | { readonly labels: readonly Label[]; readonly samples: Samples };
+  | { readonly samples: Samples }
+);
 
 /** Takes the next series of a response. False: no more are wanted. */
 export type OnSeries = (series: Iterable<RemoteSeries>) => Promise<boolean>;

@@ -1,7 +1,6 @@
 /** Keeps the series of one response on disk until it is known to be complete. So the source never waits for an upload either. */
 import { ByteWriter } from "../../../../base/byte-writer.ts";
 import type { TimeRange } from "../../../../base/time-range.ts";
-import type { EncodedChunk } from "../../../../kernel/host/chunk-kernel.ts";
 import { formatLabels, type Label, labelValue, METRIC_NAME } from "../../../../model/labels.ts";
 import { emptySeriesSet, isSampleEncoding } from "../../../../storage/encoded-series.ts";
 import { chunkSampleCount } from "../../../../tsdb/block/chunk-writer.ts";
@@ -11,6 +10,7 @@ import type { ReadChunk } from "../../../../wire/remote-read.ts";
 import { CommandError } from "../../../command.ts";
 import { harmless } from "../../table.ts";
 import type { SeriesTimes } from "../block-lookup.ts";
+import { readChunks, writeChunk } from "../chunk-entries.ts";
 import type { DaySplitter } from "../day-splitter.ts";
 import { type Scratch, Spill } from "../spill.ts";
 import type { ExactValues } from "./exact-values.ts";
@@ -30,10 +30,26 @@ export interface SourceCounts {
   /** Of them, those at the time of another of their series: with its value, and with another. */
   repeated: number;
   conflicting: number;
+  /** Those that stay rounded although a sender may yet deliver them. */
+  undelivered: number;
+  /** Those of series whose labels were not UTF-8, and the first such series. */
+  renamed: number;
+  renamedExample?: string | undefined;
+}
+
+export function noCounts(): SourceCounts {
+  return { samples: 0, repeated: 0, conflicting: 0, undelivered: 0, renamed: 0 };
+}
+
+export function addCounts(sum: SourceCounts, added: SourceCounts): void {
+  for (const key of ["samples", "repeated", "conflicting", "undelivered", "renamed"] as const) {
+    sum[key] += added[key];
+  }
+  sum.renamedExample ??= added.renamedExample;
 }
 
 export class Spool {
-  #counts: SourceCounts = { samples: 0, repeated: 0, conflicting: 0 };
+  #counts = noCounts();
   readonly #scratch: Scratch;
   readonly #spill: Spill;
   readonly #labels: SeriesLabels;
@@ -62,19 +78,21 @@ export class Spool {
   async add(all: Iterable<RemoteSeries>, range: TimeRange): Promise<void> {
     const entry = this.#entry;
     const kept = Array.from(all, (one) => ({ ...one, labels: this.#labels.kept(one.labels) }));
-    await this.#exact?.restore(
-      kept.filter((series) => "samples" in series),
-      range,
-    );
+    const rounded = kept.filter((series) => "samples" in series);
+    this.#counts.undelivered += (await this.#exact?.restore(rounded, range)) ?? 0;
     for (const series of kept) {
       const { labels } = series;
       entry.length = 0;
       writeLabels(labels, entry);
       entry.insertLength(0);
-      const labelsEnd = entry.length;
+      const [labelsEnd, before] = [entry.length, this.#counts.samples];
       if ("samples" in series) this.#writeSamples(this.#distinct(series.samples, range));
       else for (const chunk of series.chunks) this.#writeWithin(chunk, range, series);
       if (entry.length === labelsEnd) continue;
+      if (series.isRenamed) {
+        this.#counts.renamed += this.#counts.samples - before;
+        this.#counts.renamedExample ??= formatLabels(labels);
+      }
       entry.insertLength(labelsEnd);
       this.#noteExample(labels, labelsEnd);
       this.#spill.append(Math.floor(this.#sizeBytes / GROUP_BYTES), entry);
@@ -106,7 +124,7 @@ export class Spool {
   }
 
   async clear(): Promise<void> {
-    this.#counts = { samples: 0, repeated: 0, conflicting: 0 };
+    this.#counts = noCounts();
     this.#sizeBytes = 0;
     this.examples = [];
     await this.#spill.clear();
@@ -150,19 +168,14 @@ export class Spool {
     for (const chunk of this.#codec.encode(samples)) this.#write(chunk, chunk.bytes);
   }
 
-  #write({ minTimeMs, maxTimeMs, encoding }: Omit<ReadChunk, "data">, data: Uint8Array): void {
+  #write(chunk: Omit<ReadChunk, "data">, data: Uint8Array): void {
     const set = this.#oneChunk;
     set.data = data;
-    set.chunkEncodings[0] = encoding;
+    set.chunkEncodings[0] = chunk.encoding;
     set.chunkByteLengths[0] = data.length;
     const count = chunkSampleCount(set, 0);
     if (count === 0) return;
-    const entry = this.#entry;
-    entry.varint(minTimeMs);
-    entry.uvarint(maxTimeMs - minTimeMs);
-    entry.byte(encoding);
-    entry.uvarint(data.length);
-    entry.append(data);
+    writeChunk(this.#entry, chunk, data);
     this.#counts.samples += count;
   }
 
@@ -207,16 +220,3 @@ export class Spool {
 }
 
 const NO_BYTES = new Uint8Array();
-
-function readChunks(reader: SectionReader): EncodedChunk[] {
-  const chunks: EncodedChunk[] = [];
-  for (const end = reader.uvarint() + reader.at; reader.at < end;) {
-    const minTimeMs = reader.varint();
-    const maxTimeMs = minTimeMs + reader.uvarint();
-    const encoding = reader.byte();
-    const length = reader.uvarint();
-    chunks.push({ minTimeMs, maxTimeMs, encoding, data: reader.bytes, offset: reader.at, length });
-    reader.skip(length);
-  }
-  return chunks;
-}

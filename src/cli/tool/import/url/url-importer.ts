@@ -19,7 +19,7 @@ import { DayReader } from "./day-reader.ts";
 import { ExactValues } from "./exact-values.ts";
 import { DAY_MS } from "./pieces.ts";
 import { SeriesLabels } from "./series-labels.ts";
-import { type SourceCounts, Spool } from "./spool.ts";
+import { addCounts, noCounts, type SourceCounts, Spool } from "./spool.ts";
 import type { UrlSource } from "./url-source.ts";
 
 const REPEATED = "that the source has twice";
@@ -48,7 +48,7 @@ export class UrlImporter {
   readonly #reader: DayReader;
   readonly #sender: Sender;
   readonly #resume: ResumeFile;
-  #conflicting = 0;
+  readonly #counts = noCounts();
   #expired = 0;
 
   static async run(job: UrlJob, machine: CommandMachine): Promise<ExitCode> {
@@ -104,11 +104,7 @@ export class UrlImporter {
         ),
       );
     }
-    if (this.#conflicting > 0) {
-      this.#verdict.lose(
-        `Left out ${this.#conflicting} samples that have the series and time of another, but a different value. The largest value was kept.`,
-      );
-    }
+    this.#reportChanged();
     const isPart = this.#job.source.matchers.length > 0 || this.#range.minTimeMs > 0;
     out(
       `The source returned ${isPart ? "the selected " : ""}samples from the day of ${secondText(oldestMs).slice(0, 10)} to ${end}. If remote_write begins after that, import again to close the gap.`,
@@ -119,6 +115,26 @@ export class UrlImporter {
     }
     await this.#resume.discard();
     return await this.#verdict.conclude({ queries, limits, nowMs: this.#nowMs });
+  }
+
+  #reportChanged(): void {
+    const { conflicting, undelivered, renamed, renamedExample = "" } = this.#counts;
+    if (conflicting > 0) {
+      this.#verdict.lose(
+        `Left out ${conflicting} samples that have the series and time of another, but a different value. The largest value was kept.`,
+      );
+    }
+    if (renamed > 0) {
+      this.#verdict.lose(
+        `${renamed} samples are of series whose labels are not UTF-8, such as ${harmless(renamedExample)}.\nThose bytes became U+FFFD, so series that differ only in them are merged.`,
+      );
+    }
+    // No loss, since the source has nothing better.
+    if (undelivered > 0) {
+      this.#machine.out(
+        `${undelivered} samples keep VictoriaMetrics' rounding, because no sender had delivered them to the tenant. If one still does, queries may return either value.`,
+      );
+    }
   }
 
   async #readDays(): Promise<{ readonly samples: number; readonly oldestMs: number }> {
@@ -214,7 +230,7 @@ export class UrlImporter {
       this.#expired += expired;
       return source;
     }
-    let counts: SourceCounts = { samples: 0, repeated: 0, conflicting: 0 };
+    let counts = noCounts();
     const { lastUlid, probes, losses, ...sent } = await this.#sender.send(
       labels,
       async (splitter) => {
@@ -227,7 +243,8 @@ export class UrlImporter {
     // A recent day may still get late samples, and a loss must be reported again.
     const isFinal =
       day.maxTimeMs < this.#nowMs - DAY_MS &&
-      tally.expired + counts.conflicting + losses.length === 0;
+      tally.expired + counts.conflicting + counts.undelivered + counts.renamed + losses.length ===
+        0;
     if (lastUlid !== undefined && isFinal) {
       const { repeated } = counts;
       await this.#resume.add(keyOf(day), { lastUlid, tally, probes: probes.slice(-1), repeated });
@@ -248,9 +265,10 @@ export class UrlImporter {
     }
   }
 
-  #distinct({ samples, repeated, conflicting }: SourceCounts): number {
+  #distinct(counts: SourceCounts): number {
+    const { samples, repeated, conflicting } = counts;
     this.#verdict.skip(REPEATED, repeated);
-    this.#conflicting += conflicting;
+    addCounts(this.#counts, counts);
     return samples - repeated - conflicting;
   }
 }

@@ -3,6 +3,7 @@
  *
  * The lines have no order and no end marker, so their samples are compared with a count that the source makes first.
  */
+import { isUtf8 } from "node:buffer";
 import * as z from "zod";
 import { tryParseJson } from "../../../../base/parse-json.ts";
 import type { TimeRange } from "../../../../base/time-range.ts";
@@ -53,7 +54,7 @@ export class VictoriaExport implements Protocol {
         if (rest.length > LINE_BYTES_MAX) throw tooLarge("a line", LINE_BYTES_MAX);
         if (end < 0) continue;
         batchBytes += rest.length;
-        for (const line of rest.take().toString().split("\n")) batch.push(seriesOf(line, counts));
+        for (const line of linesOf(rest.take())) batch.push(seriesOf(line, counts));
         rest.add(part.subarray(end + 1));
         if (batchBytes < BATCH_BYTES) continue;
         if (!(await onSeries(batch))) return;
@@ -84,7 +85,17 @@ export class VictoriaExport implements Protocol {
   }
 }
 
-function seriesOf(text: string, counts: { samples: number }): RemoteSeries {
+function* linesOf(bytes: Buffer): Generator<Buffer> {
+  let from = 0;
+  for (let end = bytes.indexOf(NEWLINE); end >= 0; end = bytes.indexOf(NEWLINE, from)) {
+    yield bytes.subarray(from, end);
+    from = end + 1;
+  }
+  yield bytes.subarray(from);
+}
+
+function seriesOf(bytes: Buffer, counts: { samples: number }): RemoteSeries {
+  const text = bytes.toString();
   const line = tryParseJson(text) as z.infer<typeof LINE>;
   // The text of an error may follow the lines.
   const malformed = (): Error => incomplete(`a line is not a series: ${text.slice(0, 500)}`);
@@ -108,5 +119,5 @@ function seriesOf(text: string, counts: { samples: number }): RemoteSeries {
       counts.samples++;
     } else throw malformed();
   }
-  return { labels, samples: { times, values } };
+  return { labels, isRenamed: !isUtf8(bytes), samples: { times, values } };
 }
