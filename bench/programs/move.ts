@@ -52,7 +52,9 @@ async function run({ name, series, days }: Size, { table, scale }: BenchContext)
     rounds: ROUNDS,
     startMs: newestMs - day * DAY_MS,
   }));
-  const samples = days * ROUNDS * loadSeries({ profile, rounds: 0, startMs: 0 }).length;
+  // Made once and early: VictoriaMetrics closes a connection that waits seconds for its request.
+  const all = loadSeries({ profile, rounds: 0, startMs: 0 });
+  const samples = days * ROUNDS * all.length;
   const measure = async (id: string, what: string, words: string[], expected: string) => {
     const add = (figure: string, text: string, unit: string, value: number): void => {
       const budget = unit === "MiB" ? { budget: MEMORY_MIB_MAX } : {};
@@ -95,7 +97,7 @@ async function run({ name, series, days }: Size, { table, scale }: BenchContext)
   await measure("export", "Export", exported, `: ${samples} samples`);
   if (!Server.isInstalled(VICTORIA_METRICS)) return;
   await using victoria = await Server.start(VICTORIA_METRICS);
-  await fill(victoria.url, loads, samples);
+  await fill(victoria.url, loads, all);
   const words = importOf(`${victoria.url}/api/v1/export`, "b");
   await measure("json", `Import from ${VICTORIA_METRICS.name}`, words, imported);
   // As on a day on which senders wrote to both, the tool looks up the exact values.
@@ -135,11 +137,16 @@ async function prometheusWith(loads: readonly BlockLoad[], folder: string): Prom
   });
 }
 
-async function fill(url: string, loads: readonly BlockLoad[], samples: number): Promise<void> {
+async function fill(
+  url: string,
+  loads: readonly BlockLoad[],
+  all: ReturnType<typeof loadSeries>,
+): Promise<void> {
+  const samples = loads.length * ROUNDS * all.length;
   const rounds = Array.from({ length: ROUNDS }, (_, round) => round);
   function* lines(): Generator<string> {
     for (const load of loads) {
-      for (const series of loadSeries(load)) {
+      for (const series of all) {
         const metric = Object.fromEntries(series.labels);
         // JSON has no NaN.
         const values = rounds.map((round) => sampleValue(series, round) || 0);
