@@ -172,6 +172,19 @@ for (const [damage, block] of Object.entries(PAST.unreadable)) {
   });
 }
 
+test("an upload's error says whether all of its series were stored, or none", async () => {
+  const { samples } = PAST;
+  const labels = [["__name__", "m"]] as const;
+  const rig = new Rig();
+  const damaged = { series: [{ labels, chunks: [{ samples, hasWrongChecksum: true }] }] };
+  assert.match((await upload(rig, damaged)).error, /no series can be read: .* in series m/);
+  assert.deepEqual((await rig.stored()).metas, []);
+  const times = [samples[0]![0], samples[59]![0]] as const;
+  const hiding = { series: [{ labels, chunks: [{ samples, times }] }] };
+  assert.match((await upload(rig, hiding)).error, /repaired. All its 1 series are stored/);
+  assert.deepEqual(Object.values((await rig.stored()).series), [asText(samples)]);
+});
+
 test("the readable series of an upload are held to the rules of any upload", async () => {
   const [block] = Object.values(flawedBlocks(NOW_MS + DAY_MS).unreadable);
   const meta = { minTime: NOW_MS - DAY_MS, maxTime: NOW_MS - HOUR_MS };
