@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { readdir, readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import { request } from "undici";
 import { pollUntil } from "../../e2e/harness/poll.ts";
 import { buildLoad, type Load } from "../loadgen/load.ts";
 import { send } from "../loadgen/sender.ts";
@@ -155,8 +156,10 @@ export class Run implements AsyncDisposable {
   }
 
   async flush(): Promise<void> {
-    const answer = await fetch(`${this.server.url}/ingester/flush?wait=true`, { method: "POST" });
-    assert.ok(answer.ok, await answer.text());
+    // On a busy machine, 1,000 cuts take longer than the five minutes that `fetch` waits.
+    const url = `${this.server.url}/ingester/flush?wait=true`;
+    const { statusCode, body } = await request(url, { method: "POST", headersTimeout: WAIT_MS });
+    assert.ok(statusCode < 300, await body.text());
   }
 
   async expectInBlocks(): Promise<void> {
