@@ -22,6 +22,8 @@ const TENANT = "cluster";
 const BOTH = /ingester-1 .*ingester-3 |ingester-3 .*ingester-1 /s;
 const PAUSE_MS = Number(process.env["PAUSE_MS"] ?? 20);
 const FREEZE_MS = Number(process.env["FREEZE_SECONDS"] ?? 20) * 1000;
+/** Repair uploads what an ingester has missed as a block, which queries then read from the bucket. */
+const REPAIRED = { storeGateways: 1 };
 
 interface Load extends AsyncDisposable {
   readonly writer: ClusterWriter;
@@ -63,7 +65,7 @@ function assertNoOutage(writer: ClusterWriter, reader: ClusterReader): void {
 }
 
 test("each ingester in turn is killed and comes back, the last one without its disk", async (context) => {
-  await using cluster = await Cluster.start({ flags: [PATIENT_WRITES] });
+  await using cluster = await Cluster.start({ ...REPAIRED, flags: [PATIENT_WRITES] });
   await using load = await loadOn(cluster);
   // The first one for longer than the heartbeat timeout, the others come back before anybody calls them dead.
   const deaths = [
@@ -119,7 +121,7 @@ test("every member knows that an ingester is back when it says that it is ready"
 });
 
 test("one ingester is frozen", async (context) => {
-  await using cluster = await Cluster.start();
+  await using cluster = await Cluster.start(REPAIRED);
   await using load = await loadOn(cluster);
   const [distributor] = cluster.distributors;
   const frozen = cluster.node("ingester-2");
@@ -163,7 +165,11 @@ test("one ingester is frozen for a moment, and as soon as it is back another one
 test("one ingester has a full disk", { skip: unlessRoot() }, async (context) => {
   await using disk = await SmallDisk.mount(64);
   const dataDirectories = { "ingester-1": `${disk.path}/data` };
-  await using cluster = await Cluster.start({ dataDirectories, flags: [PATIENT_WRITES] });
+  await using cluster = await Cluster.start({
+    ...REPAIRED,
+    dataDirectories,
+    flags: [PATIENT_WRITES],
+  });
   await using load = await loadOn(cluster);
   const full = cluster.node("ingester-1");
   await full.takesSamples();
