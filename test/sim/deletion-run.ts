@@ -23,7 +23,6 @@ import { SimCluster, type SimNode } from "./sim-cluster.ts";
 import { strike } from "./strike.ts";
 import { labelKey, type Push, pushOf, TENANT } from "./workload.ts";
 
-const SKEW_MS_MAX = 200;
 const HAZARDS = [
   "fault",
   "repair-between-answers",
@@ -74,7 +73,7 @@ export function planDeletionRun(seed: number): DeletionPlan {
     repairs: true,
     deletions: { localRetentionMs: dice.oneOf([0, 13 * 3_600_000]) },
     network: { lossRate: 0, duplicateRate: 0, delayMsMin: 0.2, delayMsMax: dice.between(1, 30) },
-    skewsMs: Array.from({ length: ingesters + 4 }, () => dice.between(-SKEW_MS_MAX, SKEW_MS_MAX)),
+    skewsMs: Array.from({ length: ingesters + 4 }, () => dice.between(-200, 200)),
     chaosMs: 0,
     faults: hazard === "fault" ? [fault] : [],
     hazard,
@@ -234,10 +233,9 @@ class DeletionRun {
     }
   }
 
-  /** A disk in memory has no modification times, so the copy gets one: before the request's end by every member's clock. */
+  /** A disk in memory has no modification times, so the copy gets that of now. */
   #snapshotOf({ disk, process }: SimNode): MemoryFileSystem {
-    const copy = disk.copy();
-    const modifiedMs = (process?.clock ?? this.cluster.clock).nowMs() - 2 * SKEW_MS_MAX;
+    const [copy, modifiedMs] = [disk.copy(), (process?.clock ?? this.cluster.clock).nowMs()];
     const stat = copy.stat.bind(copy);
     copy.stat = async (path) => ({ ...(await stat(path)), modifiedMs });
     return copy;
