@@ -46,7 +46,12 @@ export const compactorModules: readonly Module<Parts>[] = [
       const id = instanceId("compactor", config, machine.hostName);
       const shardSizeOf = (tenant: string): number =>
         limits.forTenant(tenant).compactorTenantShardSize;
-      const part = new CompactorComponent(compactorOptions(config), {
+      // A single process has only one clock.
+      const options = {
+        ...compactorOptions(config),
+        ...(cluster.isSingleProcess && { clockSkewMs: 0 }),
+      };
+      const part = new CompactorComponent(options, {
         ...machine,
         files: machine.fileSystem,
         logger: machine.logger.child({ component: "compactor" }),

@@ -32,5 +32,7 @@ export function compactorOptions(config: Config): CompactorComponentOptions {
     finalDeletionDelayMs:
       Math.min(storeGateway.syncIntervalMs, BUCKET_INDEXES_DEFAULTS.refreshPeriodMs) +
       2 * compactor.cleanupIntervalMs,
+    // The wait for it must not outlast a cleanup interval.
+    clockSkewMs: Math.min(COMPACTOR_DEFAULTS.clockSkewMs, compactor.cleanupIntervalMs / 2),
   };
 }

@@ -10,6 +10,9 @@ export interface Clock {
   afterIo?(run: () => void): void;
 }
 
+/** Clocks that differ by more than this are wrong. News of a heartbeat travels for a second or two. */
+export const CLOCK_SKEW_MAX_MS = 5000;
+
 export interface Timer {
   cancel(): void;
 }
@@ -17,6 +20,25 @@ export interface Timer {
 export function afterIo(clock: Clock, run: () => void): void {
   if (clock.afterIo === undefined) clock.after(0, run);
   else clock.afterIo(run);
+}
+
+/** Rejects with the signal's reason if it is aborted meanwhile. */
+export async function sleep(
+  clock: Pick<Clock, "after">,
+  delayMs: number,
+  signal?: AbortSignal,
+): Promise<void> {
+  signal?.throwIfAborted();
+  await new Promise<void>((resolve) => {
+    const done = (): void => {
+      timer.cancel();
+      signal?.removeEventListener("abort", done);
+      resolve();
+    };
+    const timer = clock.after(delayMs, done);
+    signal?.addEventListener("abort", done);
+  });
+  signal?.throwIfAborted();
 }
 
 /** Runs `tick` every `periodMs`, never two at once; a slow tick delays the next. `cancel` stops it. */

@@ -1,5 +1,5 @@
 /** Carries out a tenant's deletion plan and writes its bucket index. Each step can be interrupted and done again. */
-import type { Clock } from "../base/clock.ts";
+import { type Clock, sleep } from "../base/clock.ts";
 import type { Logger } from "../base/logger.ts";
 import type { BucketIndex } from "../blocks/bucket-index.ts";
 import { indexedMark } from "../blocks/bucket-index-builder.ts";
@@ -164,18 +164,22 @@ export class Cleaner {
     return { confirmed: awaited.length === 0 ? ids : [], pauseReasons };
   }
 
-  /** Lists the bucket again, because an ingester may have uploaded the samples just before it confirmed. */
   async #finishRequests(
     tenant: string,
     confirmed: readonly string[],
     signal: AbortSignal,
   ): Promise<void> {
+    const { clock } = this.#deps;
+    const { clockSkewMs } = this.#options;
+    // Ingesters compare the end with their own clocks. By each, it must follow the confirmation and precede the first backfill.
+    const endedAtMs = Math.ceil(clock.nowMs() + clockSkewMs);
+    if (clockSkewMs > 0) await sleep(clock, 2 * clockSkewMs, signal);
+    // An ingester may have uploaded the samples just before it confirmed.
     const review = await reviewTenant(tenant, this.#options, this.#deps, signal);
     const erased = review.kind === "tenant" ? review.plan.erased : [];
     const deletions = erased.filter(({ id }) => confirmed.includes(id));
-    if (deletions.length > 0) {
-      await this.#executor.apply(tenant, { kind: "finish-deletions", deletions }, signal);
-    }
+    if (deletions.length === 0) return;
+    await this.#executor.apply(tenant, { kind: "finish-deletions", deletions, endedAtMs }, signal);
   }
 
   /** A block that cannot be deleted now is tried again next time, and holds up only its successors. */

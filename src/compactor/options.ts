@@ -1,3 +1,4 @@
+import { CLOCK_SKEW_MAX_MS } from "../base/clock.ts";
 import { SETTLING_MS } from "../blocks/deletions/series-deletions.ts";
 
 const MINUTE_MS = 60_000;
@@ -36,12 +37,15 @@ export interface CompactorOptions {
   readonly deletionSettlingMs: number;
   /** The longest deletion delay of a block that holds up a final series deletion. Queriers have found its successor by then. */
   readonly finalDeletionDelayMs: number;
+  /** How far an ingester's clock may be from this one. The end of a series deletion takes twice as long. */
+  readonly clockSkewMs: number;
 }
 
 /** As the keys under `compactor` of docs/reference/configuration.md, except for the directory. */
 export const COMPACTOR_DEFAULTS: Omit<CompactorOptions, "directory"> = {
   blockRangesMs: [2 * HOUR_MS, 12 * HOUR_MS, 24 * HOUR_MS],
   firstLevelWaitMs: 25 * MINUTE_MS,
+  clockSkewMs: CLOCK_SKEW_MAX_MS,
   jobBlocksMax: 64,
   compactionPeriodMs: 10 * MINUTE_MS,
   cleanupPeriodMs: 5 * MINUTE_MS,

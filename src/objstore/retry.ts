@@ -2,7 +2,7 @@
  * Tries again after failures that may be over by themselves, later and later, each time after a random part of the delay, so that many
  * processes that failed together do not come back together: https://aws.amazon.com/builders-library/timeouts-retries-and-backoff-with-jitter/
  */
-import type { Clock } from "../base/clock.ts";
+import { type Clock, sleep } from "../base/clock.ts";
 import type { Random } from "../base/random.ts";
 
 export interface RetryOptions {
@@ -43,14 +43,5 @@ export async function pause(
   signal?: AbortSignal,
 ): Promise<void> {
   const delayMs = Math.min(options.delayMinMs * 2 ** failures, options.delayMaxMs);
-  await new Promise<void>((resolve) => {
-    const done = (): void => {
-      timer.cancel();
-      signal?.removeEventListener("abort", done);
-      resolve();
-    };
-    const timer = clock.after(delayMs * random.float(), done);
-    signal?.addEventListener("abort", done);
-  });
-  signal?.throwIfAborted();
+  await sleep(clock, delayMs * random.float(), signal);
 }

@@ -1,12 +1,15 @@
 /** A series deletion ends when the bucket is rid of its samples and every ingester has confirmed it. */
+
 import assert from "node:assert/strict";
 import test from "node:test";
 import {
   changeDeletions,
   finalizeDeletions,
   readDeletions,
+  readFinishedDeletions,
 } from "../../src/blocks/deletions/deletions-store.ts";
 import type { Compactor } from "../../src/compactor/compactor.ts";
+import { COMPACTOR_DEFAULTS } from "../../src/compactor/options.ts";
 import { DAY_MS, HOUR_MS, START_MS, TENANT, TestTenant } from "./fixture.ts";
 import { uploadHours } from "./small-day.ts";
 
@@ -55,6 +58,26 @@ test("a request is final after a day, and waits for an ingester that is down [sl
   tenant.awaitedIngesters = async () => [];
   await compactor.clean();
   assert.equal((await pending(tenant)).size, 0);
+});
+
+test("the end is dated 5 s after the confirmation, and 5 s before the range opens [slow]", async () => {
+  const [tenant, first] = await withRequest();
+  tenant.awaitedIngesters = async () => ["ingester-2 (no connection)"];
+  await runFor(tenant, first, 3 * DAY_MS, DAY_MS / 2);
+  tenant.options = { ...tenant.options, clockSkewMs: COMPACTOR_DEFAULTS.clockSkewMs };
+  let confirmedAtMs = Number.NaN;
+  tenant.awaitedIngesters = async () => {
+    confirmedAtMs = tenant.clock.nowMs();
+    return [];
+  };
+  const cleaned = tenant.compactor().clean();
+  while (Number.isNaN(confirmedAtMs)) await tenant.clock.advance(0);
+  await tenant.clock.advance(9_999);
+  assert.ok((await pending(tenant)).has(ID));
+  await tenant.clock.advance(1);
+  await cleaned;
+  const [finished] = await readFinishedDeletions(tenant.bucket, TENANT);
+  assert.equal(finished?.requestedAtMs, confirmedAtMs + 5_000);
 });
 
 test("a block that arrives during the call keeps the request pending [slow]", async () => {

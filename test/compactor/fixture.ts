@@ -38,7 +38,11 @@ export const TENANT = "t";
 /** Midnight, so that days are windows. */
 export const START_MS = Date.UTC(2026, 0, 1);
 
-export const OPTIONS: CompactorOptions = { ...COMPACTOR_DEFAULTS, directory: "data/compactor" };
+export const OPTIONS: CompactorOptions = {
+  ...COMPACTOR_DEFAULTS,
+  directory: "data/compactor",
+  clockSkewMs: 0,
+};
 
 /** Works in this thread, on a disk in memory. */
 export function workersOn(files: FileSystem): CompactionWorkers {

@@ -197,7 +197,7 @@ class DeletionRun {
         bucket.put = async (key, ...rest) => {
           if (key.endsWith("/meta.json") && !isDone()) {
             uploading.resolve();
-            await cluster.sleep(3_000);
+            await cluster.sleep(10_000);
           }
           return await put(key, ...rest);
         };

@@ -26,6 +26,7 @@ const DELAYS = {
   deletionDelayMs: 4_000,
   finalDeletionDelayMs: 3_000,
   deletionSettlingMs: 5_000,
+  clockSkewMs: 500,
 };
 
 export function simCompactor(

@@ -18,9 +18,9 @@ for (const seed of [8, 23, 40]) {
   });
 }
 
-for (const seed of [3, 6, 7]) {
+for (const seed of [3, 6, 7, 498]) {
   const plan = planDeletionRun(seed);
-  test(`a series deletion ends, and nothing returns: ${plan.hazard} [slow]`, async () => {
+  test(`a series deletion ends, and nothing returns: ${plan.hazard}, seed ${seed} [slow]`, async () => {
     assert.deepEqual(await runDeletion(plan, SILENT), []);
   });
 }

@@ -84,7 +84,11 @@ export type Action =
   | { readonly kind: "expire-disk-record"; readonly key: string; readonly modifiedMs: number }
   /** For those that are dated in the future (misdated.ts). */
   | { readonly kind: "redate-deletions"; readonly deletions: readonly SeriesDeletion[] }
-  | { readonly kind: "finish-deletions"; readonly deletions: readonly SeriesDeletion[] };
+  | {
+      readonly kind: "finish-deletions";
+      readonly deletions: readonly SeriesDeletion[];
+      readonly endedAtMs: number;
+    };
 
 export const PAUSE_KINDS = [
   "clock",

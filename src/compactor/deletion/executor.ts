@@ -60,7 +60,7 @@ export class Executor {
     const { bucket, clock, logger, metrics } = this.#deps;
     const nowMs = clock.nowMs();
     if (action.kind === "finish-deletions") {
-      await finishDeletions(bucket, tenant, action.deletions, nowMs);
+      await finishDeletions(bucket, tenant, action.deletions, action.endedAtMs);
       for (const { id, selectors } of action.deletions) {
         logger.info({ user: tenant, deletion: id, selectors }, "series permanently deleted");
       }

@@ -1,12 +1,10 @@
 /** Ingesters that wait for admission, and what differs between instances and should not: clocks, versions, replication factors. */
 
+import { CLOCK_SKEW_MAX_MS } from "../../base/clock.ts";
 import { admissionText } from "../../replication/admission.ts";
 import { softwareVersions, stateOf } from "../../replication/state.ts";
 import type { InstanceStatus, RingStatus } from "../../ring/status.ts";
 import { formatDuration, formatSome } from "../format.ts";
-
-/** News travels for a second or two; clocks that differ by more than this are wrong. */
-export const CLOCK_SKEW_MAX_MS = 5000;
 
 export function ringNotices(status: RingStatus): string[] {
   const alive = status.instances.filter(({ isAlive }) => isAlive);

@@ -1,4 +1,5 @@
 /** What is wrong with a ring, by what its members say: pure, for `muninn tool ring verify`. */
+import { CLOCK_SKEW_MAX_MS } from "../../../base/clock.ts";
 import { softwareVersions } from "../../../replication/state.ts";
 import { isUnhealthy } from "../../../ring/status.ts";
 import { age, harmless, percent, some } from "../table.ts";
@@ -33,7 +34,6 @@ export interface Findings {
 
 /** Six of the default heartbeat periods. */
 const HEARTBEAT_LATE_MS = 30_000;
-const CLOCK_SKEW_MAX_MS = 5000;
 const OWNERSHIP_SPREAD_MAX = 1.3;
 /** With fewer, shares are uneven by nature: rings that only count their members have one. */
 const TOKENS_FOR_EVENNESS_MIN = 64;
