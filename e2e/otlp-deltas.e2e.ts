@@ -92,7 +92,11 @@ test("deltas count once through any member, with retries, and when their owner i
   const check = async (members: readonly Muninn[]): Promise<void> => {
     for (const muninn of members) {
       const totals = [...ZEROS, ...Array.from({ length: rounds }, (_, round) => 3 * (round + 1))];
-      assert.deepEqual(await valuesOf(muninn, "orders"), totals);
+      const stored = await valuesOf(muninn, "orders");
+      // An interpolated sample precedes the late delta.
+      const [estimate = Number.NaN] = stored.splice(totals.indexOf(15), 1);
+      assert.ok(estimate >= 12 && estimate < 15, `${estimate}`);
+      assert.deepEqual(stored, totals);
       const level = 5 * Math.ceil(rounds / 2) - 2 * Math.floor(rounds / 2);
       assert.equal((await valuesOf(muninn, "queued")).at(-1), level);
       assert.equal(increaseOf(await valuesOf(muninn, 'classic_bucket{le="0"}')), rounds);

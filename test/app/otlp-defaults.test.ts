@@ -378,6 +378,61 @@ test("irate of the first delta, and of one after a pause, is its rate since its 
   for (const query of totalsOf("increase", "1h")) await assertAbout(query, 380);
 });
 
+for (const phasesMs of [
+  [0, 0],
+  [0, 7],
+  [0, 9_000],
+  [0, 30_000],
+  [0, 2_000, 41_000],
+]) {
+  test(`irate and rate count every process of one resource, with exports at ${phasesMs.join(", ")} ms [slow]`, async (t) => {
+    const { process, wait, values, assertAbout } = await setUp(t);
+    const all = phasesMs.map((phaseMs, index) => {
+      wait(phaseMs - (phasesMs[index - 1] ?? 0));
+      return process({}, { isDelta: true });
+    });
+    const perSecond = (all.length * (all.length + 1)) / 2;
+    const [pauseMs, ...gapsMs] = [
+      MINUTE_MS - phasesMs.at(-1)!,
+      ...phasesMs.slice(1).map((ms, index) => ms - phasesMs[index]!),
+    ];
+    for (let minute = 0; minute < 8; minute++) {
+      for (const [index, { record, send }] of all.entries()) {
+        record(60 * (index + 1));
+        wait(index === 0 ? pauseMs : gapsMs[index - 1]!);
+        await send(2);
+        // The next export would be in the window, if it had been sent.
+        if (minute < 6 || (gapsMs[index] ?? pauseMs) < 1_000) continue;
+        for (const query of [...totalsOf("irate", "5m"), ...totalsOf("rate", "5m")])
+          await assertAbout(query, perSecond, 500);
+      }
+    }
+    assert.deepEqual(await values("m", 500), [8 * 60 * perSecond]);
+    assert.deepEqual(await values("resets(m[1h]) + resets(native[1h])", 500), [0]);
+  });
+}
+
+test("irate has no spike from a late delta, from deltas of one time, or from one start for all [slow]", async (t) => {
+  const { post, wait, values, assertAbout } = await setUp(t);
+  const firstMs = Date.now();
+  const delta = (name: string, startMs = Date.now() - MINUTE_MS): object =>
+    sum(DELTA, { ...at(startMs), asInt: 120 }, name);
+  let held: object[] = [];
+  for (let minute = 0; minute < 6; minute++) {
+    wait(MINUTE_MS);
+    const exported = [delta("twice"), delta("twice"), delta("fixed", firstMs)];
+    if (minute === 4) held = [delta("late")];
+    else exported.push(delta("late"));
+    assert.equal(await post(resourceMetrics({}, exported)), "200");
+  }
+  assert.equal(await post(resourceMetrics({}, held)), "200");
+  await assertAbout("irate(late[5m])", 2, 500);
+  await assertAbout("irate(twice[5m])", 4, 500);
+  await assertAbout("irate(fixed[5m])", 2, 500);
+  assert.deepEqual(await values("late + twice + fixed", 500), [4 * 720]);
+  assert.deepEqual(await values("count_over_time(twice[5m]) + count_over_time(fixed[5m])"), [10]);
+});
+
 test("irate takes a first delta without a start as that of a minute [slow]", async (t) => {
   const { post, assertAbout } = await setUp(t);
   assert.equal(await post(resourceMetrics({}, [sum(DELTA, { ...at(0), asInt: 120 })])), "200");

@@ -9,7 +9,7 @@ import { ProtoWriter } from "../../../wire/otlp/proto-writer.ts";
 import type { Scope } from "../../../wire/otlp/request.ts";
 import type { LabelTranslator } from "../labels.ts";
 import { type Family, type PointLabels, SeriesWriter } from "../series.ts";
-import { type DeltaPoint, type DeltaStream, REPEATS, type Sample } from "./stream.ts";
+import type { DeltaPoint, DeltaStream, Sample } from "./stream.ts";
 import { sumTotal } from "./totals.ts";
 
 export interface RequestStream extends DeltaStream {
@@ -140,18 +140,21 @@ export class RequestDeltas {
       timeMs,
       isStale,
     });
-    const repeats = Math.min(REPEATS, Math.ceil(REPEATED_BYTES_MAX / this.#sampleBytes));
+    const repeatsMax = Math.ceil(REPEATED_BYTES_MAX / this.#sampleBytes);
     let repeatedSamples = 0;
     return {
       write: (stream, samples) => {
         current = stream;
         for (const sample of samples) {
+          const { repeats } = sample;
           const exemplars =
             sample === samples.at(-1) ? stream.points.flatMap(({ point }) => point.exemplars) : [];
-          const earlierMs = sample.endsPause ? timesBefore(sample.timeMs, repeats - 1) : undefined;
+          const earlierMs = repeats
+            ? timesBefore(sample.timeMs, Math.min(repeats, repeatsMax) - 1)
+            : undefined;
           const before = series.samples;
           series.write(stream.family, { ...pointOf(sample), exemplars }, earlierMs);
-          if (sample.endsPause || sample.isEstimate) repeatedSamples += series.samples - before;
+          if (repeats || sample.isEstimate) repeatedSamples += series.samples - before;
         }
       },
       writeProbe: (stream, timeMs, value) => {

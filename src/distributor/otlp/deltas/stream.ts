@@ -1,6 +1,7 @@
 /** Turns the delta points of one stream into cumulative samples (docs/internals/decisions/0028-otlp-deltas.md). Pure. */
 import type { DataPoint } from "../../../wire/otlp/data-point.ts";
 import type { MetricKind } from "../../../wire/otlp/request.ts";
+import { amountOf, overlaps, type Rate, spanMsOf, withPoint } from "./rates.ts";
 import {
   add,
   bucketCount,
@@ -29,9 +30,9 @@ export interface Sample {
   readonly isStale?: boolean;
   /** A zero, from which the following samples count. */
   readonly isStart?: boolean;
-  /** It is the last of the repeats that end a pause. */
-  readonly endsPause?: boolean;
-  /** It lies 1 ms before the delta that ends a pause, so that `irate` gives that delta's own rate. */
+  /** It is the last of this many samples, 1 ms apart, that repeat the total before a delta. */
+  readonly repeats?: number;
+  /** It lies 1 ms before a delta whose rate the previous sample would not give to `irate`. */
   readonly isEstimate?: boolean;
 }
 
@@ -56,6 +57,7 @@ export interface StreamState {
   /** The latest points counted, in the order of arrival. */
   readonly fingerprints: readonly number[];
   readonly timesMs: readonly number[];
+  readonly rates: readonly Rate[];
   /** Samples that may not be stored. They go with the stream's next request, unchanged. */
   readonly unconfirmed: readonly Sample[];
   /** The last push had no quorum, so a sample that is found in storage may have only one copy. */
@@ -87,11 +89,11 @@ const UNCOVERED_MS = 15_000;
  * After a pause the old total is repeated before the delta. `increase` needs one such sample, but it extrapolates by the mean
  * distance between samples: with one it doubles a lone delta, and with 20 it adds 5 %. They are 1 ms apart, so a window has all or none.
  */
-export const REPEATS = 20;
+const REPEATS = 20;
+/** Before each delta of several processes. Without them, its estimate would make `rate` stop short of the window's ends. */
+const SHARED_REPEATS = 3;
 /** A window that starts within this time before the delta misses it. */
 const REPEATS_LEAD_MS = 3_000;
-/** The SDKs' default interval, for a delta that does not say when it started. */
-const DEFAULT_SPAN_MS = 60_000;
 /** An estimate's share is a multiple of one over this, so that the fractions in a histogram's buckets add up exactly. */
 const SHARE_STEPS = 2 ** 26;
 
@@ -108,11 +110,13 @@ export function advance(
   const counted = new Set(fingerprints);
   // This may be the retry of a failed push that left only one copy of the stored sample.
   const isRepeated = points.some(({ point }) => point.timeMs === state.resumedMs);
-  let { total, lastMs } = state;
+  let { total, lastMs, rates } = state;
   let undecidable = 0;
   if (isRepeated && lastMs === state.resumedMs && total !== undefined) {
     samples.push({ timeMs: lastMs, total });
   }
+  const known = timesMs.length;
+  const fresh: DataPoint[] = [];
   for (const { point, fingerprint } of points) {
     if (counted.has(fingerprint)) continue;
     if (point.timeMs <= state.forgottenMs) {
@@ -122,27 +126,31 @@ export function advance(
     counted.add(fingerprint);
     fingerprints.push(fingerprint);
     timesMs.push(point.timeMs);
+    fresh.push(point);
+  }
+  for (const [first, point] of mergedByTime(kind, fresh)) {
+    const { timeMs } = point;
     if (point.isStale) {
-      if (point.timeMs <= lastMs) continue;
-      lastMs = point.timeMs;
-      samples.push({ timeMs: lastMs, total: total ?? zeroFor(point), isStale: true });
+      if (timeMs <= lastMs) continue;
+      lastMs = timeMs;
+      samples.push({ timeMs, total: total ?? zeroFor(point), isStale: true });
       continue;
     }
     const base = total !== undefined && haveSameBounds(total, point) ? total : zeroFor(point);
-    const isStart = base !== total;
-    const endsPause = followsPause(point, lastMs, (timesMs.at(-2) ?? 0) - (timesMs.at(-3) ?? 0));
-    if (isCounter && (isStart || endsPause)) {
-      lastMs = endsPause ? Math.max(REPEATS, point.timeMs - REPEATS_LEAD_MS) : lastMs + 1;
-      samples.push({ timeMs: lastMs, total: base, isStart, endsPause });
-      const share = endsPause ? shareBeforeLastMs(point) : undefined;
-      if (share !== undefined && lastMs < point.timeMs - 1) {
-        const estimate = add(kind, base, shareOf(point, share));
-        samples.push({ timeMs: point.timeMs - 1, total: estimate, isEstimate: true });
-      }
+    if (isCounter) {
+      rates = withPoint(rates, kind, point);
+      const earlierMs = (timesMs[known + first - 1] ?? 0) - (timesMs[known + first - 2] ?? 0);
+      const series = { kind, base, isStart: base !== total, lastMs, rates };
+      const before = followsPause(point, lastMs, earlierMs)
+        ? afterPause(series, point)
+        : withoutPause(series, point);
+      if (before === undefined) continue;
+      samples.push(...before);
+      lastMs = before.at(-1)?.timeMs ?? lastMs;
     }
     total = add(kind, base, point);
     // Stored totals cannot be changed, so a late delta counts just after them.
-    lastMs = Math.max(point.timeMs, lastMs + 1);
+    lastMs = Math.max(timeMs, lastMs + 1);
     samples.push({ timeMs: lastMs, total });
   }
   let dropped = Math.max(0, timesMs.length - REMEMBERED_POINTS_MAX);
@@ -154,6 +162,7 @@ export function advance(
     ...state,
     total,
     lastMs,
+    rates,
     ownMs: [readMs, ...pushedMs.slice(-REMEMBERED_PUSHES_MAX)],
     forgottenMs: timesMs.slice(0, dropped).reduce((a, b) => Math.max(a, b), state.forgottenMs),
     fingerprints: fingerprints.slice(dropped),
@@ -170,11 +179,61 @@ function followsPause({ startMs, timeMs }: DataPoint, lastMs: number, earlierMs:
   return gapMs > PAUSE_MS || (startsLate && Math.abs(gapMs - earlierMs) > gapMs / 20);
 }
 
-/** Returns how much of a delta precedes its last millisecond, or undefined if it started after the repeats. */
-function shareBeforeLastMs({ startMs, timeMs }: DataPoint): number | undefined {
-  const spanMs = startMs > 0 && startMs < timeMs ? timeMs - startMs : DEFAULT_SPAN_MS;
-  if (spanMs <= REPEATS_LEAD_MS) return undefined;
-  return 1 - Math.ceil(SHARE_STEPS / spanMs) / SHARE_STEPS;
+/** A counter just before a delta is added to `base`. */
+interface Series extends Pick<StreamState, "kind" | "lastMs" | "rates"> {
+  readonly base: Total;
+  readonly isStart: boolean;
+}
+
+/** Returns the samples that precede a delta that ends a pause. */
+function afterPause(series: Series, point: DataPoint): Sample[] {
+  const timeMs = Math.max(REPEATS, point.timeMs - REPEATS_LEAD_MS);
+  const repeated = { timeMs, total: series.base, isStart: series.isStart, repeats: REPEATS };
+  const spanMs = spanMsOf(point);
+  if (spanMs <= REPEATS_LEAD_MS || timeMs >= point.timeMs - 1) return [repeated];
+  return [repeated, estimate(series, point, point.timeMs - 1, 1 / spanMs)];
+}
+
+/** Returns the samples that precede any other delta. Undefined: the delta is empty, and its sample would hide other processes' rates. */
+function withoutPause(series: Series, point: DataPoint): Sample[] | undefined {
+  const { kind, base, isStart, lastMs, rates } = series;
+  const { timeMs } = point;
+  const samples: Sample[] = isStart ? [{ timeMs: lastMs + 1, total: base, isStart }] : [];
+  const isShared = timeMs <= lastMs || overlaps(rates, point);
+  const perMs = isShared ? rates.reduce((sum, one) => sum + one.perMs, 0) : 0;
+  if (perMs === 0) return samples;
+  const amount = amountOf(kind, point);
+  if (amount === 0 && !point.value && !isStart) return undefined;
+  if (!isStart && lastMs < timeMs - 1 - SHARED_REPEATS)
+    samples.push({ timeMs: timeMs - 2, total: base, repeats: SHARED_REPEATS });
+  const atMs = Math.max(timeMs - 1, (samples[0]?.timeMs ?? lastMs) + 1);
+  return [...samples, estimate(series, point, atMs, Math.min(1, perMs / amount))];
+}
+
+/** The total without the share of the delta that falls into its last millisecond. */
+function estimate({ kind, base }: Series, point: DataPoint, timeMs: number, share: number): Sample {
+  const before = shareOf(point, 1 - Math.ceil(SHARE_STEPS * share) / SHARE_STEPS);
+  return { timeMs, total: add(kind, base, before), isEstimate: true };
+}
+
+/** Adds up the points of one time, as after a processor has removed an attribute. Each result has the index of its first point. */
+function mergedByTime(kind: MetricKind, points: readonly DataPoint[]): [number, DataPoint][] {
+  const merged: [number, DataPoint][] = [];
+  for (const [at, point] of points.entries()) {
+    const last = merged.at(-1);
+    const other = last?.[1];
+    if (
+      last &&
+      other?.timeMs === point.timeMs &&
+      !other.isStale &&
+      !point.isStale &&
+      haveSameBounds(other, point)
+    ) {
+      const total = add(kind, add(kind, zeroFor(other), other), point);
+      last[1] = { ...point, ...total, startMs: Math.min(other.startMs, point.startMs) };
+    } else merged.push([at, point]);
+  }
+  return merged;
 }
 
 /** `before` holds only if nobody else has written the series since. */
@@ -207,6 +266,7 @@ function resume(
     forgottenMs: storedMs,
     fingerprints: [],
     timesMs: [],
+    rates: [],
     unconfirmed: [],
     hasFailed: false,
   };
@@ -233,11 +293,12 @@ function endsOfRuns(samples: readonly Sample[]): Sample[] {
 }
 
 /** An estimate, with the stream's key and its place in the cache. */
-export function sizeBytesOf({ total, timesMs, ownMs, unconfirmed }: StreamState): number {
+export function sizeBytesOf({ total, timesMs, ownMs, rates, unconfirmed }: StreamState): number {
   const totalBytes = (one: Total | undefined): number => {
     const buckets = one === undefined ? 0 : bucketCount(one);
     return 100 + (buckets === 0 ? 0 : 300 + 8 * buckets);
   };
-  const ownBytes = 500 + 16 * timesMs.length + 8 * ownMs.length + totalBytes(total);
+  const ownBytes =
+    500 + 16 * timesMs.length + 8 * ownMs.length + 80 * rates.length + totalBytes(total);
   return unconfirmed.reduce((sum, sample) => sum + totalBytes(sample.total), ownBytes);
 }
