@@ -1,4 +1,5 @@
 /** Turns the delta points of one stream into cumulative samples (docs/internals/decisions/0028-otlp-deltas.md). Pure. */
+import { pushAll } from "../../../base/arrays.ts";
 import type { DataPoint } from "../../../wire/otlp/data-point.ts";
 import type { MetricKind } from "../../../wire/otlp/request.ts";
 import { amountOf, overlaps, type Rate, spanMsOf, withPoint } from "./rates.ts";
@@ -145,7 +146,7 @@ export function advance(
         ? afterPause(series, point)
         : withoutPause(series, point);
       if (before === undefined) continue;
-      samples.push(...before);
+      pushAll(samples, before);
       lastMs = before.at(-1)?.timeMs ?? lastMs;
     }
     total = add(kind, base, point);
