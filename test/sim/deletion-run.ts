@@ -326,11 +326,13 @@ class DeletionRun {
   }
 
   async #untilSafe(): Promise<void> {
-    const ring = this.cluster.up("querier")[0]!.process!.rings.ingester;
+    const { rings, cluster } = this.cluster.up("querier")[0]!.process!;
+    // As on the ring page: a member that was just cut off still shows its earlier repair state.
+    const unreachable = () => new Set(cluster.reachability?.failing().keys());
     await this.cluster.sleep(1_000);
     await this.#until(
       "repair did not end",
-      () => restartSafety(ring, new Set()).verdict === "safe",
+      () => restartSafety(rings.ingester, unreachable()).verdict === "safe",
     );
   }
 
