@@ -60,18 +60,20 @@ test("a request is final after a day, and waits for an ingester that is down [sl
   assert.equal((await pending(tenant)).size, 0);
 });
 
-test("the end is dated 5 s after the confirmation, and 5 s before the range opens [slow]", async () => {
+test("the end is dated 5 s after the confirmation, and 5 s before the range opens [slow]", async (t) => {
   const [tenant, first] = await withRequest();
   tenant.awaitedIngesters = async () => ["ingester-2 (no connection)"];
   await runFor(tenant, first, 3 * DAY_MS, DAY_MS / 2);
   tenant.options = { ...tenant.options, clockSkewMs: COMPACTOR_DEFAULTS.clockSkewMs };
-  let confirmedAtMs = Number.NaN;
-  tenant.awaitedIngesters = async () => {
-    confirmedAtMs = tenant.clock.nowMs();
-    return [];
-  };
+  tenant.awaitedIngesters = async () => [];
+  const confirmedAtMs = tenant.clock.nowMs();
+  const waiting = Promise.withResolvers<void>();
+  t.mock.method(tenant.wallClock, "after", (delayMs: number, run: () => void) => {
+    if (delayMs === 10_000) waiting.resolve();
+    return tenant.clock.after(delayMs, run);
+  });
   const cleaned = tenant.compactor().clean();
-  while (Number.isNaN(confirmedAtMs)) await tenant.clock.advance(0);
+  await Promise.race([waiting.promise, cleaned]);
   await tenant.clock.advance(9_999);
   assert.ok((await pending(tenant)).has(ID));
   await tenant.clock.advance(1);
