@@ -55,7 +55,9 @@ export async function mustShareBucket(
     const running = peers.filter(
       ({ id, heartbeatMs }) => responding.has(id) && heartbeatMs >= cluster.startedAtMs(id),
     );
-    let rivals = rivalsOf(found.id, peers, running);
+    // Members that have not entered cannot count each other, so one that is merely first must not keep them out.
+    const established = running.filter(({ hasData }) => hasData || stage !== "entering");
+    let rivals = rivalsOf(found.id, peers, established);
     if (rivals.length > 0) {
       adopted ??= await adoptedIds(ungated, machine.clock);
       if (adopted === undefined) return;
@@ -67,9 +69,11 @@ export async function mustShareBucket(
       !sharesBucket(context) &&
       (cluster.gossip?.liveCount ?? 0) > 1 &&
       !peers.some((one) => found.id !== undefined && idOf(one) === found.id);
+    // A new member's first entry has no bucket ID yet.
+    const settled = running.filter((one) => one.hasData || idOf(one) !== undefined);
     const isAwaiting =
       stage !== "entering" &&
-      responding.values().some((id) => id !== ownId && !running.some((one) => one.id === id));
+      responding.values().some((id) => id !== ownId && !settled.some((one) => one.id === id));
     const isRefused = rivals.length > 0 || isUnproven;
     if (!isRefused && !isAwaiting) return;
     if (machine.clock.monotonicMs() >= untilMs) {

@@ -116,6 +116,27 @@ test("a ruler with another rule storage does not start, unless that is a whole c
   await start("e", bucket, { rules: rules.copy() });
 });
 
+for (const leadMs of [0, 300, 1_500]) {
+  test(`of three new members, the one on another bucket is refused, with a lead of ${leadMs} ms [slow]`, async () => {
+    const site = newSite();
+    const shared = site.newBucket();
+    const start = (id: Name, on: MemoryBucket): Promise<string> => {
+      const member = { id, join: NAMES.map((name) => addressOf(name)) };
+      const { app } = site.launch(on, { endpoint: "s3.example:443", member });
+      return app.start().then(
+        () => "",
+        async (error: Error) => app.stop().then(() => error.message),
+      );
+    };
+    const stray = start("c", site.newBucket());
+    await site.clock.advance(leadMs);
+    const starts = Promise.all([start("a", shared), start("b", shared), stray]);
+    const [a, b, c] = await during(site.clock, starts);
+    assert.deepEqual([a, b], ["", ""]);
+    assert.match(c, /is not the bucket of a, b, /);
+  });
+}
+
 test("of four members that start together on their default directories, at most one runs [slow]", async () => {
   const site = newSite();
   const ids = ["a", "b", "c", "d"];
