@@ -179,6 +179,13 @@ describe("teams on one cluster", () => {
     const wrong = { labels, samples: [{ timestampMs: timestampMs + 19 * MINUTE_MS, value: 7 }] };
     const other = { labels: { __name__: "other" }, samples: [{ ...wrong.samples[0]!, value: 1 }] };
     assert.equal(await push("shop", [wrong, other]), 400);
+    // A block that repair uploads after the flush would reopen the final days.
+    await pollUntil("the end of repair", WAIT_MS, async () => {
+      const ring = await json<{ restart: { verdict: string } }>("operator", "/ingester/ring", {
+        at: victim.muninn.url,
+      });
+      return ring.restart.verdict === "safe" || undefined;
+    });
     for (const { muninn } of cluster.nodes) {
       const sent = { method: "POST", at: muninn.url } as const;
       assert.equal((await ask("operator", "/ingester/flush?wait=true", sent)).status, 204);
