@@ -36,6 +36,7 @@ export async function loadModules(targets: readonly Target[]): Promise<readonly 
     processModules,
     ruler?.rulerRingModule,
     identityModules,
+    ruler?.ruleSourceModules,
     usageModule,
     meteringModule,
     ingester?.ingesterModules,

@@ -98,7 +98,8 @@ export const rulerRingModule: Module<Parts> = module(
   },
 );
 
-export const rulerModules: readonly Module<Parts>[] = [
+/** Comes before the ingester, so that a member that is refused for its rule storage has no place in the ingesters' ring. */
+export const ruleSourceModules: readonly Module<Parts>[] = [
   module("ruleParser", [], () => {
     const part = new RuleParser();
     return { part, stop: () => part.close() };
@@ -142,7 +143,9 @@ export const rulerModules: readonly Module<Parts>[] = [
       return { part, start: () => check.start(), stop, discard: stop };
     },
   ),
+];
 
+export const rulerModules: readonly Module<Parts>[] = [
   module(
     "ruler",
     [

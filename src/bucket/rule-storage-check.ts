@@ -15,8 +15,9 @@ import { type BucketGate, idOf } from "../replication/bucket-gate.ts";
 import { POLL_MS } from "../replication/bucket-task.ts";
 import type { RingMember } from "../replication/ring-member.ts";
 import { namesText } from "../replication/state.ts";
+import type { Instance } from "../ring/instance.ts";
 import { ruleBucketOptions, type Storage } from "./open-bucket.ts";
-import { READ_MS } from "./shared-bucket.ts";
+import { LOOK_MS, READ_MS, SETTLE_MS } from "./shared-bucket.ts";
 
 /** What a ruler publishes if its rules are in the bucket of the blocks, whose ID only ingesters may create. */
 const WITH_BLOCKS = "blocks";
@@ -45,26 +46,18 @@ export class RuleStorageCheck {
   }
 
   async start(): Promise<void> {
-    const { cluster, rings, rulerRing } = this.#parts;
-    const { member } = rulerRing;
-    if (cluster.isSingleProcess) return;
+    const { member } = this.#parts.rulerRing;
+    if (this.#parts.cluster.isSingleProcess) return;
     const { clock } = this.#context.machine;
-    const responding = cluster.rulerReachability?.responding() ?? new Set();
-    const peers = rings.ruler.view.members
-      .map(({ instance }) => instance)
-      .filter(
-        (one) =>
-          one.id !== member.instance?.id && responding.has(one.id) && idOf(one) !== undefined,
-      );
+    const established = this.#peers().filter(
+      (one) => one.state === "ACTIVE" && idOf(one) !== undefined,
+    );
     // An ID of its own would keep a copy of the others' from being added.
-    const found = await within(clock, READ_MS, this.#read(peers.length === 0));
-    if (found !== undefined && peers.length > 0 && !peers.some((one) => idOf(one) === found.id)) {
-      throw new OpError(
-        "bucket-not-shared",
-        `the rule storage of this ruler is not that of ${namesText(peers.map(({ id }) => id).toSorted())}, so rule groups would go unevaluated. Give all rulers the same ruler_storage, which they all mount if it is a directory. To move it, copy everything, __mimir_cluster/ included`,
-      );
-    }
+    const found = await within(clock, READ_MS, this.#read(established.length === 0));
+    const isKnown = found !== undefined && established.length > 0;
+    if (isKnown && !established.some((one) => idOf(one) === found.id)) throw notShared(established);
     await member.publishState({ bucketId: found?.id });
+    if (found !== undefined && established.length === 0) await this.#mustOutlastOthers(found.id);
     if (this.#bucket === undefined) return;
     // Otherwise no ruler could restart after the ID was deleted.
     this.#timer = every(clock, POLL_MS, async () => {
@@ -75,6 +68,40 @@ export class RuleStorageCheck {
 
   stop(): void {
     this.#timer?.cancel();
+  }
+
+  /** Of rulers that start together, those that are outnumbered give up, and the others wait for that. */
+  async #mustOutlastOthers(ownId: string | undefined): Promise<void> {
+    const { clock } = this.#context.machine;
+    const untilMs = clock.monotonicMs() + SETTLE_MS;
+    for (;;) {
+      const peers = this.#peers();
+      const told = peers.filter((one) => idOf(one) !== undefined || one.state === "ACTIVE");
+      const isSettled = told.length === this.#respondingIds().size;
+      const ours = 1 + told.filter((one) => idOf(one) === ownId).length;
+      const rivals = told.filter((one) => (idOf(one) ?? ownId) !== ownId);
+      const isLate = clock.monotonicMs() >= untilMs;
+      if (rivals.length === 0 && (isSettled || isLate)) return;
+      const isOutnumbered = Map.groupBy(rivals, idOf)
+        .values()
+        .some(({ length }) => length >= ours);
+      if (isLate || (isSettled && isOutnumbered)) throw notShared(rivals);
+      await new Promise<void>((done) => void clock.after(LOOK_MS, done));
+    }
+  }
+
+  /** Gossip names the other rulers before they enter the ring. */
+  #respondingIds(): Set<string> {
+    const { cluster, rulerRing } = this.#parts;
+    const ids = cluster.rulerReachability?.responding() ?? new Set();
+    ids.delete(rulerRing.member.instance?.id ?? "");
+    return ids;
+  }
+
+  #peers(): Instance[] {
+    const ids = this.#respondingIds();
+    const { members } = this.#parts.rings.ruler.view;
+    return members.map(({ instance }) => instance).filter(({ id }) => ids.has(id));
   }
 
   /** Undefined if the storage is unavailable. */
@@ -91,6 +118,13 @@ export class RuleStorageCheck {
       return undefined;
     }
   }
+}
+
+function notShared(rivals: readonly Instance[]): OpError {
+  return new OpError(
+    "bucket-not-shared",
+    `the rule storage of this ruler is not that of ${namesText(rivals.map(({ id }) => id).toSorted())}, so rule groups would go unevaluated. Give all rulers the same ruler_storage, which they all mount if it is a directory. To move it, copy everything, __mimir_cluster/ included`,
+  );
 }
 
 function placeOf(storage: Storage): string {

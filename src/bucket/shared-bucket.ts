@@ -17,8 +17,8 @@ import type { ObjectStorage } from "./object-storage.ts";
 import { sharesBucket } from "./open-bucket.ts";
 
 /** Members that start together on one bucket agree on its ID well within this time. */
-const SETTLE_MS = 5_000;
-const LOOK_MS = 100;
+export const SETTLE_MS = 5_000;
+export const LOOK_MS = 100;
 /** A bucket that is slower than this counts as unavailable, which never blocks a start. */
 export const READ_MS = 2_000;
 

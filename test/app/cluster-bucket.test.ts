@@ -22,6 +22,7 @@ import {
 
 const NAMES = ["a", "b", "c"] as const;
 type Name = (typeof NAMES)[number];
+type Stray = ProcessOptions & { readonly on?: MemoryBucket };
 
 /** Each member has uploaded one sample. */
 async function newCluster() {
@@ -116,24 +117,40 @@ test("a ruler with another rule storage does not start, unless that is a whole c
   await start("e", bucket, { rules: rules.copy() });
 });
 
+/** Starts a and b on one bucket, and before them c with these differences. Returns why each was refused, or "". */
+async function startWithStray(leadMs: number, stray: (site: Site) => Stray): Promise<string[]> {
+  const site = newSite();
+  const shared = site.newBucket();
+  const start = (id: Name, { on = shared, ...options }: Stray = {}): Promise<string> => {
+    const member = { id, join: NAMES.map((name) => addressOf(name)) };
+    const { app } = site.launch(on, { endpoint: "s3.example:443", member, ...options });
+    return app.start().then(
+      () => "",
+      async (error: Error) => app.stop().then(() => error.message),
+    );
+  };
+  const first = start("c", stray(site));
+  await site.clock.advance(leadMs);
+  return await during(site.clock, Promise.all([start("a"), start("b"), first]));
+}
+
 for (const leadMs of [0, 300, 1_500]) {
   test(`of three new members, the one on another bucket is refused, with a lead of ${leadMs} ms [slow]`, async () => {
-    const site = newSite();
-    const shared = site.newBucket();
-    const start = (id: Name, on: MemoryBucket): Promise<string> => {
-      const member = { id, join: NAMES.map((name) => addressOf(name)) };
-      const { app } = site.launch(on, { endpoint: "s3.example:443", member });
-      return app.start().then(
-        () => "",
-        async (error: Error) => app.stop().then(() => error.message),
-      );
-    };
-    const stray = start("c", site.newBucket());
-    await site.clock.advance(leadMs);
-    const starts = Promise.all([start("a", shared), start("b", shared), stray]);
-    const [a, b, c] = await during(site.clock, starts);
+    const [a, b, c = ""] = await startWithStray(leadMs, (site) => ({ on: site.newBucket() }));
     assert.deepEqual([a, b], ["", ""]);
     assert.match(c, /is not the bucket of a, b, /);
+  });
+
+  test(`of three new rulers, the one on another rule storage is refused, with a lead of ${leadMs} ms [slow]`, async () => {
+    const { rulerStorage } = defaultConfig();
+    for (const stray of [
+      (site: Site) => ({ rules: site.newBucket() }),
+      () => ({ config: { rulerStorage } }),
+    ]) {
+      const [a, b, c = ""] = await startWithStray(leadMs, stray);
+      assert.deepEqual([a, b], ["", ""]);
+      assert.match(c, /rule storage of this ruler is not that of a, b, /);
+    }
   });
 }
 
