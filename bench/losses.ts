@@ -32,5 +32,7 @@ export function compare(figures: readonly Figure[], now: string, before: string)
 }
 
 function median(values: readonly number[]): number {
-  return values.toSorted((left, right) => left - right)[values.length >> 1] as number;
+  const sorted = values.toSorted((left, right) => left - right);
+  const [lower, upper] = [sorted[(values.length - 1) >> 1], sorted[values.length >> 1]];
+  return ((lower as number) + (upper as number)) / 2;
 }
