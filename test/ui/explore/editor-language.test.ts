@@ -58,3 +58,14 @@ test("completion offers every function but two", async () => {
     ["max_of", "min_of"],
   );
 });
+
+test("completion offers two functions that Muninn lacks", async () => {
+  const context = new CompletionContext(stateOf("a"), 1, true);
+  const { options = [] } = (await promql.getComplete().promQL(context as never)) ?? {};
+  const functions = options.filter(({ detail }) => detail === "function").map(({ label }) => label);
+  // language.ts removes them.
+  assert.deepEqual(
+    [...new Set(functions).difference(new Set(FUNCTION_NAMES))],
+    ["integral", "start_timestamp"],
+  );
+});

@@ -1,6 +1,6 @@
 /**
- * Fills the gaps of codemirror-promql 0.314: it knows `min_of` and `max_of` in durations only, does not highlight the newer
- * functions and modifiers, and offers `start_timestamp`, which Muninn lacks.
+ * Fills the gaps of codemirror-promql 0.317: it knows `min_of` and `max_of` in durations only, does not highlight the newer
+ * functions and modifiers, and offers functions that Muninn lacks.
  */
 import type { CompletionResult } from "@codemirror/autocomplete";
 import { ensureSyntaxTree, syntaxTree } from "@codemirror/language";
@@ -27,6 +27,7 @@ export function lintingExtremes(linter: LintStrategy): LintStrategy {
   };
 }
 
+const UNSUPPORTED = ["integral", "start_timestamp"];
 const EXTREMES = [
   { label: "min_of", info: "Return the smaller of two scalars" },
   { label: "max_of", info: "Return the larger of two scalars" },
@@ -37,7 +38,7 @@ export function withOurFunctions(result: CompletionResult): CompletionResult {
     return result;
   }
   const known = result.options.filter(
-    ({ label, type }) => label !== "start_timestamp" || type !== "function",
+    ({ label, type }) => type !== "function" || !UNSUPPORTED.includes(label),
   );
   return { ...result, options: [...known, ...EXTREMES] };
 }
