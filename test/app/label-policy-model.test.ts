@@ -265,11 +265,13 @@ for (const [name, shape] of Object.entries(SHAPES)) {
       assert.equal(answer.statusCode, 200, answer.body);
     };
     // The clock stands still meanwhile, so that all are asked at one time.
-    const ask = async ({ server }: AppFixture, question: Question, headers: Labels) => {
+    const ask = async ({ app, server }: AppFixture, question: Question, headers: Labels) => {
       const answer = await server.app.inject({
         ...question,
         headers: { ...question.headers, ...headers },
       } as InjectOptions);
+      // Results are cached in the background, and an injected request may never let the event loop turn.
+      await app.parts.queryFrontend?.cache?.results.written();
       return { status: answer.statusCode, body: answer.rawPayload.toString("latin1") };
     };
     let differences = 0;
