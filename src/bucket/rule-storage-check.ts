@@ -1,7 +1,7 @@
 /** A ruler that does not share the others' rule storage does not start (docs/internals/decisions/0035-shared-bucket.md). */
 
 import { resolve } from "node:path";
-import { every, type Timer } from "../base/clock.ts";
+import { every, sleep, type Timer } from "../base/clock.ts";
 import { within } from "../base/deadline.ts";
 import { OpError } from "../base/errors.ts";
 import { newUlid } from "../base/ulid.ts";
@@ -75,8 +75,8 @@ export class RuleStorageCheck {
     const { clock } = this.#context.machine;
     const untilMs = clock.monotonicMs() + SETTLE_MS;
     for (;;) {
-      const peers = this.#peers();
-      const told = peers.filter((one) => idOf(one) !== undefined || one.state === "ACTIVE");
+      // An active ruler without an ID will publish none soon: it reads local files, or its storage is down.
+      const told = this.#peers().filter((one) => idOf(one) !== undefined || one.state === "ACTIVE");
       const isSettled = told.length === this.#respondingIds().size;
       const ours = 1 + told.filter((one) => idOf(one) === ownId).length;
       const rivals = told.filter((one) => (idOf(one) ?? ownId) !== ownId);
@@ -86,7 +86,7 @@ export class RuleStorageCheck {
         .values()
         .some(({ length }) => length >= ours);
       if (isLate || (isSettled && isOutnumbered)) throw notShared(rivals);
-      await new Promise<void>((done) => void clock.after(LOOK_MS, done));
+      await sleep(clock, LOOK_MS);
     }
   }
 

@@ -1,6 +1,6 @@
 /** A member that does not share the others' bucket does not start (docs/internals/decisions/0035-shared-bucket.md). */
 
-import type { Clock } from "../base/clock.ts";
+import { type Clock, sleep } from "../base/clock.ts";
 import { within } from "../base/deadline.ts";
 import { OpError } from "../base/errors.ts";
 import { readBucketId } from "../blocks/ingested.ts";
@@ -85,7 +85,7 @@ export async function mustShareBucket(
       if (isNew && peers.some((one) => idOf(one) === again.id)) return;
       throw notShared(context, ungated.name, rivals);
     }
-    await new Promise<void>((resolve) => void machine.clock.after(LOOK_MS, resolve));
+    await sleep(machine.clock, LOOK_MS);
   }
 }
 
