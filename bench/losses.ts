@@ -1,4 +1,5 @@
 /** Compares the figures of paired runs. */
+import { quantileOfSorted } from "../src/promql/functions/quantile.ts";
 import type { Figure } from "./figure.ts";
 
 export const LOSS_MAX = 0.15;
@@ -32,7 +33,5 @@ export function compare(figures: readonly Figure[], now: string, before: string)
 }
 
 function median(values: readonly number[]): number {
-  const sorted = values.toSorted((left, right) => left - right);
-  const [lower, upper] = [sorted[(values.length - 1) >> 1], sorted[values.length >> 1]];
-  return ((lower as number) + (upper as number)) / 2;
+  return quantileOfSorted(0.5, Float64Array.from(values).sort());
 }
