@@ -184,6 +184,14 @@ describe("Explore in Chromium", { skip: unlessBrowser }, () => {
       assert.equal(await page.locator(".promql-keyword").textContent(), "fill");
     }));
 
+  test("completion leaves out a function that only the editor's library knows", () =>
+    visit("?tenant=team-a", async (page) => {
+      await page.getByRole("button", { name: "http_requests_total" }).waitFor();
+      await page.keyboard.type("in");
+      await page.getByRole("option", { name: "increase" }).first().waitFor();
+      assert.equal(await page.getByRole("option", { name: "integral" }).count(), 0);
+    }));
+
   test("several queries share a graph, and one that fails does not hide the others", () =>
     visit(
       `?tenant=team-a&query=rate(http_requests_total[1m])&${whilePushed()}`,
