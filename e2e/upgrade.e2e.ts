@@ -86,6 +86,11 @@ for (const [fixture, when] of [
     {
       await using muninn = await Muninn.start(inPlace);
       await compacted(muninn);
+      // The store-gateway's first sync can fall into a slow compaction, and queries then keep that view of the bucket.
+      await muninn.stop("SIGKILL");
+    }
+    {
+      await using muninn = await Muninn.start(inPlace);
       await checkAll(muninn, "replayed a WAL of both versions, migrated the bucket");
       if (hasMixed && when === "a minute later") await checkExemplarsAndMetadata(muninn);
       await muninn.flush();
