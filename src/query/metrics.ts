@@ -1,6 +1,7 @@
 import { Counter, Gauge, Histogram, type Registry } from "prom-client";
 import type { QueryGate } from "../base/query-gate.ts";
 import { tenantLabels } from "./tenant-labels.ts";
+import { shownTenant } from "./tenants.ts";
 
 /** Metrics of the query queue, in the querier or the scheduler. */
 export type QueryQueueMetrics = ReturnType<typeof newQueueMetrics>;
@@ -26,7 +27,9 @@ function newQueueMetrics(registry: Registry) {
     collect() {
       this.reset();
       for (const gate of gates) {
-        for (const [user, waiting] of gate.waitingByTenant()) this.inc({ user }, waiting);
+        for (const [tenant, waiting] of gate.waitingByTenant()) {
+          this.inc({ user: shownTenant(tenant) }, waiting);
+        }
       }
     },
   });

@@ -1,6 +1,6 @@
 /** Bounds the `user` label of the read path's metrics, because any name can be queried. */
 import type { Counter, Histogram, LabelValues, Registry } from "prom-client";
-import { isFederated } from "./tenants.ts";
+import { isFederated, shownTenant } from "./tenants.ts";
 
 /** Names with a label of their own whose queries have found no series. */
 export const EMPTY_TENANTS_MAX = 1000;
@@ -49,7 +49,8 @@ export class TenantLabels {
   }
 
   /** A tenant with data always has its own label. Combinations of tenants are too many for that. */
-  noteFetched(tenant: string, seriesCount: number): void {
+  noteFetched(name: string, seriesCount: number): void {
+    const tenant = shownTenant(name);
     if (seriesCount === 0 || isFederated(tenant)) return;
     const known = this.#known.get(tenant);
     if (known?.hasData === true) return;
@@ -78,7 +79,8 @@ export class TenantLabels {
     }
   }
 
-  #bounded<Given extends { readonly user: string }>(labels: Given): Given {
+  #bounded<Given extends { readonly user: string }>(given: Given): Given {
+    const labels = isFederated(given.user) ? { ...given, user: shownTenant(given.user) } : given;
     const known = this.#known.get(labels.user);
     if (known !== undefined) {
       known.isActive = true;

@@ -47,3 +47,13 @@ test("idle tenants lose their series and make room for new ones", async () => {
   assert.equal((await users()).size, EMPTY_TENANTS_MAX + 1);
   assert.equal((await users()).has(OTHER_TENANTS), false);
 });
+
+test("a rule with one source tenant is counted under that tenant's name", async () => {
+  const { registry, query, users } = fixture();
+  for (let i = 0; i < EMPTY_TENANTS_MAX; i++) query(`t${i}`);
+  for (const user of ["a|a", "a|a", "a"]) query(user, 1);
+  assert.equal((await users()).has("a|a"), false);
+  assert.ok((await registry.metrics()).includes('queries_total{op="query",user="a"} 2\n'));
+  query("t0|t0");
+  assert.ok((await registry.metrics()).includes('queries_total{op="query",user="t0"} 2\n'));
+});
