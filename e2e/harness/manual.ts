@@ -37,10 +37,13 @@ export function startBlock(block: string | undefined, options: ShellOptions = {}
     (text, [example, actual]) => text.replaceAll(example, () => actual),
     block,
   );
+  const { directory = tmpdir(), timeoutMs } = options;
+  // `timeout` kills the shell's children too, which would keep its output open.
+  const deadline = timeoutMs === undefined ? [] : ["timeout", "-s", "KILL", `${timeoutMs / 1000}`];
   return new Program({
     name: "manual",
     command: "env",
-    arguments: ["-C", options.directory ?? tmpdir(), "bash", "-o", "pipefail", "-ec", script],
+    arguments: ["-C", directory, ...deadline, "bash", "-o", "pipefail", "-ec", script],
     environment: { PATH: `${binDirectory()}:${process.env.PATH}`, ...options.environment },
   });
 }
@@ -50,8 +53,7 @@ export async function runBlock(
   block: string | undefined,
   options: ShellOptions = {},
 ): Promise<string> {
-  const program = startBlock(block, options);
-  using _deadline = setTimeout(() => program.signal("SIGKILL"), options.timeoutMs ?? 120_000);
+  const program = startBlock(block, { timeoutMs: 120_000, ...options });
   const { code } = await program.exited;
   assert.equal(code, 0, `${block}\nprinted:\n${program.output}`);
   return program.output;
