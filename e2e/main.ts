@@ -5,9 +5,10 @@ import { ALL_FILES, changedSince, filesOf, select } from "./areas.ts";
 
 /** Most of their time is spent waiting for heartbeats and timeouts. */
 const CONCURRENCY = 3;
-/** Started first, so that none of them runs alone at the end. */
+/** Started first, so that none of them runs alone at the end, and the simulators get the CPU while they wait. */
 const LONGEST = filesOf(
-  "cluster-completeness rolling-upgrade foreign-deletions cluster install look-back cluster-topology different-buckets",
+  `cluster-completeness rolling-upgrade foreign-deletions cluster install look-back cluster-topology different-buckets
+  senders ruler-delivery s3-faults histogram-storage gossip-go ruler-outage`,
 );
 
 /** These add a bridge to the host, and Chromium fails its requests when an address changes. So they run before any browser does. */

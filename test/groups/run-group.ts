@@ -14,6 +14,7 @@ const ROOT = join(import.meta.dirname, "..");
 
 /** Folders of `test/`. All others are in "rest". Groups start in alphabetical order, so a long one must not come late. */
 const GROUPS = {
+  app: ["app", "bucket", "cli", "config", "status"],
   blocks: ["blocks", "compactor", "lifecycle", "objstore", "store-gateway"],
   // Needs Chromium, so `npm run test:e2e` runs these files.
   browser: ["ui-browser"],
@@ -22,7 +23,6 @@ const GROUPS = {
   ruler: ["ruler"],
   // These spawn processes and force collections, which is slow with the heap that other tests leave.
   sys: ["model", "sys"],
-  wiring: ["app", "bucket", "cli", "config", "status"],
 };
 
 export function runGroup(group: keyof typeof GROUPS | "rest"): void {

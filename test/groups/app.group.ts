@@ -1,3 +1,3 @@
 import { runGroup } from "./run-group.ts";
 
-runGroup("wiring");
+runGroup("app");
