@@ -97,6 +97,7 @@ async function besidePeers({ servers, table }: BenchContext, workload: Workload)
     await using server = await Server.start(kind);
     await send(load, { url: server.writeUrl, tenant: kind.tenant, inStep: true });
     await expectSeries(server, load);
+    await server.untilQuiet();
     const cpuMs = await measureAll(server, workload);
     for (const [i, { id, what }] of queries.entries()) {
       const row = { id: `${prefix}-${id}`, what, unit: "ms", budgetBeside: PEER_BUDGET };

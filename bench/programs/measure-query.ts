@@ -23,14 +23,59 @@ export interface Measured {
   readonly summary: Summary;
 }
 
+interface Effort {
+  readonly batches: number;
+  readonly scale: number;
+}
+
 /** Warm; the median of some batches. */
 export async function measureQuery(
   server: Queried,
   question: Question,
   load: Load,
-  { batches, scale }: { readonly batches: number; readonly scale: number },
+  effort: Effort,
 ): Promise<Measured> {
-  const url = urlOf(server, question, load);
+  const [measured] = await measureInTurns([server], question, load, effort);
+  return measured as Measured;
+}
+
+/** The servers alternate by batch, because a shared machine's speed changes by a quarter within seconds. */
+export async function measureInTurns(
+  servers: readonly Queried[],
+  question: Question,
+  load: Load,
+  { batches, scale }: Effort,
+): Promise<Measured[]> {
+  const all = [];
+  for (const server of servers) {
+    const url = urlOf(server, question, load);
+    const { answer, runs } = await warmUp(server, url, scale);
+    all.push({ server, url, answer, runs, cpuMs: [] as number[], latenciesMs: [] as number[] });
+  }
+  for (let batch = 0; batch < scaled(batches, scale, 1); batch++) {
+    for (const { server, url, runs, cpuMs, latenciesMs } of all) {
+      const before = server.cpuSeconds();
+      for (let i = 0; i < runs; i++) {
+        const askedMs = performance.now();
+        await ask(server, url);
+        latenciesMs.push(performance.now() - askedMs);
+      }
+      cpuMs.push(((server.cpuSeconds() - before) * 1000) / runs);
+    }
+  }
+  return all.map(({ answer, cpuMs, latenciesMs }) => ({
+    cpuMs: median(cpuMs),
+    latencyMs: median(latenciesMs),
+    summary: summaryOf((JSON.parse(answer) as { data: Answer }).data),
+  }));
+}
+
+/** Returns the last answer, and how many runs fill a batch. */
+async function warmUp(
+  server: Queried,
+  url: string,
+  scale: number,
+): Promise<{ readonly answer: string; readonly runs: number }> {
   const warmUntilMs = performance.now() + scaled(WARM_UP_MS, scale, 1);
   let [answer, tookMs] = ["", 0];
   while (answer === "" || performance.now() < warmUntilMs) {
@@ -38,23 +83,7 @@ export async function measureQuery(
     answer = await ask(server, url);
     tookMs = performance.now() - began;
   }
-  const runs = Math.ceil(scaled(BATCH_MS, scale, 1) / tookMs);
-  const cpuMs: number[] = [];
-  const latenciesMs: number[] = [];
-  for (let batch = 0; batch < scaled(batches, scale, 1); batch++) {
-    const before = server.cpuSeconds();
-    for (let i = 0; i < runs; i++) {
-      const askedMs = performance.now();
-      await ask(server, url);
-      latenciesMs.push(performance.now() - askedMs);
-    }
-    cpuMs.push(((server.cpuSeconds() - before) * 1000) / runs);
-  }
-  return {
-    cpuMs: median(cpuMs),
-    latencyMs: median(latenciesMs),
-    summary: summaryOf((JSON.parse(answer) as { data: Answer }).data),
-  };
+  return { answer, runs: Math.ceil(scaled(BATCH_MS, scale, 1) / tookMs) };
 }
 
 function median(values: readonly number[]): number {

@@ -4,14 +4,17 @@
 import { type Row, timesPeers } from "../figure.ts";
 import { buildLoad, type Load } from "../loadgen/load.ts";
 import { send } from "../loadgen/sender.ts";
+import { withFlags } from "../servers/kinds.ts";
 import { Server } from "../servers/server.ts";
-import { assertSame, type Summary } from "./answers.ts";
+import { assertSame } from "./answers.ts";
 import { expectSeries } from "./checks.ts";
-import { measureQuery } from "./measure-query.ts";
+import { type Measured, measureInTurns } from "./measure-query.ts";
 import { type BenchContext, type BenchProgram, scaled } from "./program.ts";
 import { DAY_QUESTIONS, MINUTE_MS, MONTH_QUESTIONS, type Question } from "./questions.ts";
 
 const BATCHES = 5;
+/** Muninn would otherwise cut its head while it waits for the other servers. */
+const KEEP_HEAD = "-blocks-storage.tsdb.head-compaction-interval=15m";
 
 const PEAK_MEMORY: Row = {
   id: "query-peak-memory",
@@ -30,33 +33,41 @@ export const queries: BenchProgram = {
   name: "queries",
   what: "ten queries beside the peers",
   async run({ servers, table, scale }: BenchContext) {
-    const expected = new Map<string, Summary>();
     const peaksMib = new Map<string, number>();
     for (const { loads, questions } of [day(scale), month(scale)]) {
+      await using stack = new AsyncDisposableStack();
+      const running: Server[] = [];
+      const [load] = loads as [Load];
       for (const kind of servers) {
-        await using server = await Server.start(kind);
-        for (const load of loads) {
-          await send(load, { url: server.writeUrl, tenant: kind.tenant, inStep: true });
+        const isMuninn = kind.program === process.execPath;
+        const server = stack.use(await Server.start(withFlags(kind, isMuninn ? [KEEP_HEAD] : [])));
+        for (const each of loads) {
+          await send(each, { url: server.writeUrl, tenant: kind.tenant, inStep: true });
         }
-        const [load] = loads as [Load];
         const seriesCount = loads.reduce((sum, each) => sum + each.seriesCount, 0);
         await expectSeries(server, { ...load, seriesCount });
-        for (const question of questions) {
-          server.resetPeakMemory();
-          const measured = await measureQuery(server, question, load, { batches: BATCHES, scale });
+        await server.untilQuiet();
+        running.push(server);
+      }
+      for (const question of questions) {
+        for (const server of running) server.resetPeakMemory();
+        const results = await measureInTurns(running, question, load, { batches: BATCHES, scale });
+        const [first] = results as [Measured];
+        const [cpu, latency, memory] = rowsOf(question.id, question.what);
+        for (const [at, server] of running.entries()) {
+          const { kind } = server;
+          const { cpuMs, latencyMs, summary } = results[at] as Measured;
           const peakMib = server.peakResidentBytes() / 2 ** 20;
-          const { id, what } = question;
-          const [cpu, latency, memory] = rowsOf(id, what);
-          table.add(kind.name, cpu, measured.cpuMs);
-          table.add(kind.name, latency, measured.latencyMs);
+          table.add(kind.name, cpu, cpuMs);
+          table.add(kind.name, latency, latencyMs);
           table.add(kind.name, memory, peakMib);
           peaksMib.set(kind.name, Math.max(peaksMib.get(kind.name) ?? 0, peakMib));
-          const known = expected.get(id);
-          if (known === undefined) expected.set(id, measured.summary);
-          else assertSame(kind, id, measured.summary, known);
+          if (at > 0) assertSame(kind, question.id, summary, first.summary);
         }
-        if (questions === DAY_QUESTIONS)
-          table.add(kind.name, RESIDENT, server.residentBytes() / 2 ** 20);
+      }
+      if (questions !== DAY_QUESTIONS) continue;
+      for (const server of running) {
+        table.add(server.kind.name, RESIDENT, server.residentBytes() / 2 ** 20);
       }
     }
     for (const [name, peakMib] of peaksMib) table.add(name, PEAK_MEMORY, peakMib);

@@ -30,6 +30,7 @@ export const query24h: BenchProgram = {
       await using server = await Server.start(kind);
       await send(load, { url: server.writeUrl, tenant: kind.tenant, inStep: true });
       await expectSeries(server, load);
+      await server.untilQuiet();
       for (let i = 0; i < WARM_UPS; i++) await queryDay(server, load);
       const before = server.cpuSeconds();
       const latenciesMs: number[] = [];

@@ -51,6 +51,7 @@ export const writeLatencyUnderQuery: BenchProgram = {
       };
       await send(day, { ...options, samplesPerSecond: 0, inStep: true });
       await expectSeries(server, day);
+      await server.untilQuiet();
       await send(pushes, { ...options, to: 1 });
       const half = Math.ceil(rounds / 2);
       const alone = await send(pushes, { ...options, from: 1, to: half });

@@ -3,7 +3,7 @@ import { spawnSync } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
 import { temporaryFolder } from "../../e2e/harness/folder.ts";
 import { freePort } from "../../e2e/harness/free-port.ts";
-import { pollUntil } from "../../e2e/harness/poll.ts";
+import { delay, pollUntil } from "../../e2e/harness/poll.ts";
 import { type Exit, Program } from "../../e2e/harness/program.ts";
 import { Api } from "../../e2e/harness/query.ts";
 import { findProgram } from "../../e2e/harness/requirements.ts";
@@ -32,6 +32,10 @@ export interface ServerKind {
 }
 
 const READY_TIMEOUT_MS = 120_000;
+const QUIET_TIMEOUT_MS = 300_000;
+const QUIET_MS = 2000;
+/** Of one core. */
+const QUIET_SHARE_MAX = 0.05;
 
 export class Server implements AsyncDisposable {
   readonly kind: ServerKind;
@@ -121,6 +125,15 @@ export class Server implements AsyncDisposable {
 
   resetPeakMemory(): void {
     resetPeakResident(this.#program.pid);
+  }
+
+  /** The peers compact for a while after a backfill, which must not count as the CPU of their queries. */
+  async untilQuiet(): Promise<void> {
+    await pollUntil(`${this.kind.name} to be quiet`, QUIET_TIMEOUT_MS, async () => {
+      const before = this.cpuSeconds();
+      await delay(QUIET_MS);
+      return (this.cpuSeconds() - before) * 1000 <= QUIET_SHARE_MAX * QUIET_MS || undefined;
+    });
   }
 
   async stop(): Promise<void> {
