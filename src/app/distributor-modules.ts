@@ -13,7 +13,6 @@ import { RingWriters } from "../replication/ring-writers.ts";
 import type { WritersSource } from "../rpc/writers.ts";
 import { localWriters } from "../write/local-writers.ts";
 import { membership } from "./membership.ts";
-import { withoutHaWhileMixed } from "./mixed-ha-limits.ts";
 import { type Module, moduleOf } from "./module.ts";
 import { distributorOptions } from "./options.ts";
 import { wireOtlp } from "./otlp.ts";
@@ -115,7 +114,7 @@ export const distributorModule = module(
     "exemplarMetadataWriter",
   ],
   (context, parts) => {
-    const { config, explicit, machine, registry } = context;
+    const { config, machine, registry } = context;
     const { http, gate, limits, rings, haTracker } = parts;
     const configured = distributorOptions(config, rings.ingester.view.options.replicationFactor);
     const share = parts.ingester === undefined ? KNOWN_SERIES_SHARE : KNOWN_SERIES_SHARE / 4;
@@ -125,9 +124,7 @@ export const distributorModule = module(
       ...machine,
       logger: machine.logger.child({ component: "distributor" }),
       registry,
-      limits: explicit.has("distributor.ha_tracker.enable_ha_tracker")
-        ? limits
-        : withoutHaWhileMixed(limits, [rings.ingester, rings.distributor]),
+      limits,
       instanceLimits: () => limits.instanceLimits.distributor,
       ingesterLimits: () => limits.instanceLimits.ingester,
       appender: parts.pendingDeletions.appender,

@@ -1,4 +1,4 @@
-/** Gossip cannot show that TLS, or the RPC secret of a member of 0.4.0, does not match, so a starting member tries a call (decision 0031). */
+/** Gossip cannot show that TLS settings do not match, so a starting member tries a call (decision 0031). */
 import type { Clock } from "../base/clock.ts";
 import { errorMessage, OpError } from "../base/errors.ts";
 import type { Gossip } from "../gossip/gossip.ts";
@@ -35,7 +35,7 @@ async function refusal(deps: Dependencies): Promise<string | undefined> {
   const { gossip, options, clock } = deps;
   const metas = others(gossip).map(({ meta }) => parseMeta(meta));
   const hasTls = options.tls !== undefined || metas.some((meta) => "tls" in meta);
-  if (!hasTls && metas.every((meta) => "tokens" in meta)) return undefined;
+  if (!hasTls) return undefined;
   const pool = poolOf(STATUS_CALLS, "member", () => options, { clock });
   const results = await Promise.allSettled(
     runningPeers(deps).map((peer) => pool.clientFor(peer).time()),
@@ -44,13 +44,9 @@ async function refusal(deps: Dependencies): Promise<string | undefined> {
   if (results.some(({ status }) => status === "fulfilled")) return undefined;
   const refused = results
     .map((result): unknown => (result as PromiseRejectedResult).reason)
-    .find(
-      (error) =>
-        error instanceof OpError &&
-        (error.code === "rpc-unauthorized" || (hasTls && mayBeTlsRefusal(error))),
-    );
+    .find((error) => error instanceof OpError && mayBeTlsRefusal(error));
   if (refused === undefined) return undefined;
-  return `the other members refuse its RPC calls: ${errorMessage(refused)}. Compare -server.rpc-secret, -server.rpc-tls-* and -ingester.client.tls-* with theirs`;
+  return `the other members refuse its RPC calls: ${errorMessage(refused)}. Compare -server.rpc-tls-* and -ingester.client.tls-* with theirs`;
 }
 
 /** An entry that no live process has renewed may have a proxy at its address, which closes connections too. */

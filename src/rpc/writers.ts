@@ -25,7 +25,7 @@ export interface WritersSource {
   ofQuorum(query: WritersQuery): Promise<Writers>;
 }
 
-/** 0.4.0 responds with each series' last time before this one. */
+/** The time of each row's one sample, which is later than any stored sample. */
 const AFTER_ALL_MS = 2n ** 52n;
 /** The upper word of the time of a series without samples. */
 const NONE = -(2 ** 31);

@@ -2,8 +2,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { must } from "../../src/base/assert.ts";
-import { encodeTimes } from "../../src/rpc/last-samples.ts";
-import { BUILD } from "../../src/sys/build.ts";
 import { namedSeries, type SamplePairs } from "../testkit/remote-write.ts";
 import type { TimeSeries } from "../testkit/write-request.ts";
 import { during, push } from "./app-fixture.ts";
@@ -28,15 +26,7 @@ async function started(ids: readonly string[] = []) {
     return Number(/,"(\d+)"\]/.exec(body)?.[1] ?? assert.fail(body));
   };
   const stop = () => Promise.all(all.map((one) => one.stop()));
-  const upgrade = async (at: number): Promise<void> => {
-    const old = must(all[at], "there is such a member");
-    await old.stop();
-    const next = launch(bucket, { disk: old.disk, member: { id: ids[at] ?? "", join } });
-    all[at] = next;
-    await during(clock, next.app.start());
-    await clock.advance(5000);
-  };
-  return { upgrade, clock, all, first, send, up, valueOf, stop };
+  return { clock, all, first, send, up, valueOf, stop };
 }
 
 test("a pair that sends to two members is counted once [slow]", async () => {
@@ -126,29 +116,5 @@ test("a standby fills in for the series that the elected replica stops sending, 
   assert.equal(await valueOf('count_over_time(up{instance="eu"}[1h])'), 20);
   // Of a: scrapes 0 to 5, the last of which fills the gap, and from 15 on. Of b: those in between.
   assert.equal(await valueOf('count_over_time(up{instance="us"}[1h])'), 20);
-  await stop();
-});
-
-test("both replicas are stored until no ingester runs 0.4.0, which tells no writer [slow]", async (t) => {
-  const version = t.mock.property(BUILD, "version", "0.4.0");
-  const { clock, all, send, up, upgrade, stop } = await started(["a", "b", "c"]);
-  version.mock.restore();
-  await upgrade(0);
-  let newestMs = -Infinity;
-  for (const { app } of all) {
-    const { ingester } = must(app.parts.ingester, "it has an ingester");
-    t.mock.method(ingester, "lastSamples", async () => encodeTimes(Float64Array.of(newestMs)));
-  }
-  const sendAs = (replica: string, job: string) =>
-    send([up({ cluster: "main", __replica__: replica, job })], all[0]);
-  for (let scrape = 0; scrape < 3; scrape++) {
-    assert.deepEqual([await sendAs("eu-0", "eu"), await sendAs("us-0", "us")], [200, 200]);
-    newestMs = clock.nowMs();
-    await clock.advance(15_000);
-  }
-  t.mock.reset();
-  await upgrade(1);
-  await upgrade(2);
-  assert.deepEqual([await sendAs("eu-0", "eu"), await sendAs("eu-1", "eu")], [200, 202]);
   await stop();
 });

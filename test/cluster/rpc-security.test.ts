@@ -111,25 +111,6 @@ test("a member whose certificate the others refuse is not ready until it has ano
   await during(clock, plain.app.stop());
 });
 
-test("a member whose RPC secret a member of 0.4.0 refuses is not ready [slow]", async () => {
-  const shared = { ...newNetwork(), replicationFactor: 1 };
-  const { clock } = shared;
-  const old = member("10.0.0.1", ["ingester"], { ...shared, server: { rpcSecret: "a" } });
-  await during(clock, old.app.start());
-  const meta = { role: "ingester", ingester: "10.0.0.1", started_ms: "1", settled: "yes" };
-  await old.app.parts.cluster?.gossip?.updateMeta(Buffer.from(JSON.stringify(meta)), 1000);
-  const joining = (id: string, rpcSecret: string): AppFixture =>
-    member(id, ["distributor"], { ...shared, join: ["10.0.0.1"], server: { rpcSecret } });
-  const right = joining("10.0.0.2", "a");
-  await during(clock, right.app.start());
-  await during(clock, right.app.stop());
-  const wrong = joining("10.0.0.3", "b");
-  const { started } = await startRefused(wrong, /refuse its RPC calls: .*the secret is wrong/);
-  await during(clock, old.app.stop());
-  await during(clock, started);
-  await during(clock, wrong.app.stop());
-});
-
 test("an RPC port that anybody can use is warned of", () => {
   const config = defaultConfig();
   assert.match(rpcExposureWarning(config, "::") ?? "", /-cluster.secret/);

@@ -2,7 +2,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SeededRandom } from "../../src/base/random.ts";
-import { encodeTimes } from "../../src/rpc/last-samples.ts";
 import { IngesterFixture } from "../ingester/ingester-fixture.ts";
 import { alive, grow, viewOf } from "../ring/fixture.ts";
 import { namedSeries, writeBody } from "../testkit/remote-write.ts";
@@ -113,19 +112,6 @@ test("a standby loses no sample when the ingesters forget who wrote its series [
     await cluster.clock.advance(10_000);
   }
   assert.equal((await stored(cluster, "us")).length, 6);
-});
-
-test("ingesters of 0.4.0, which tell no writer, store a pair once", async () => {
-  await using cluster = await started(3);
-  let newestMs = -Infinity;
-  for (const { ingester } of cluster.ingesters.values())
-    ingester.lastSamples = async () => encodeTimes(Float64Array.of(newestMs));
-  for (let scrape = 0; scrape < 9; scrape++) {
-    if (scrape % 3 === 0) newestMs = cluster.clock.nowMs();
-    await sent(cluster, "a", scrape % 3 === 0 ? "rare" : "other");
-    await cluster.clock.advance(20_000);
-    assert.equal((await sent(cluster, "b", "rare")).status, 202);
-  }
 });
 
 test("backlogs that both replicas deliver in the same moment do not interleave", async (t) => {

@@ -2,12 +2,7 @@
  * What becomes of each row of an HA replica, by who wrote its series last (docs/internals/decisions/0010-ha-pairs.md). The election
  * only says who has priority: replicas of one cluster value may send different series.
  */
-import {
-  SKEW_MAX_MS,
-  WRITER_NOT_TOLD,
-  WRITER_UNFLAGGED,
-  WRITER_UNKNOWN,
-} from "../../kernel/layout/writers.ts";
+import { SKEW_MAX_MS, WRITER_UNFLAGGED, WRITER_UNKNOWN } from "../../kernel/layout/writers.ts";
 import type { Writers } from "../../rpc/writers.ts";
 
 /** The first three are stored, in this order, because a series may have several rows. */
@@ -99,9 +94,6 @@ export function mayBeOwn(
 
 /** How long after a series' newest sample a standby may continue it. */
 function patienceMs(sender: Sender, writers: Writers, at: number): number {
-  const writer = writers.writer(at);
-  if (writer === WRITER_NOT_TOLD)
-    return Math.max(sender.failoverTimeoutMs, SILENT_SPACINGS * SPACING_MAX_MS);
   const [lastMs, beforeMs] = [writers.spacingMs(at, 0), writers.spacingMs(at, 1)];
   // The sample may be this standby's own, and then its next scrape must not be lost.
   if (mayBeOwn(sender, writers, at))
@@ -112,7 +104,7 @@ function patienceMs(sender: Sender, writers: Writers, at: number): number {
 }
 
 export function isReplicaHash(writer: number): boolean {
-  return writer !== WRITER_NOT_TOLD && writer < WRITER_UNKNOWN;
+  return writer > 0 && writer < WRITER_UNKNOWN;
 }
 
 /** A polynomial modulo a prime, so that names which differ in one byte never collide. */
