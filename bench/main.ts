@@ -71,6 +71,7 @@ import { soaks } from "./programs/soak.ts";
 import { start } from "./programs/start.ts";
 import { storeGateway } from "./programs/store-gateway.ts";
 import { threeReplicas } from "./programs/three-replicas.ts";
+import { walSync } from "./programs/wal-sync.ts";
 import { tightCuts } from "./programs/tight-cuts.ts";
 import { writeLatencyUnderQuery } from "./programs/write-latency.ts";
 import { cortexOf } from "./servers/cortex.ts";
@@ -117,6 +118,7 @@ const PROGRAMS = [
   clusterSize,
   ordinaryLoad,
   threeReplicas,
+  walSync,
   repair,
   recovery,
   gossipConvergence,

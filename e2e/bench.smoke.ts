@@ -21,6 +21,7 @@ const ROWS: Readonly<Record<string, readonly string[]>> = {
   "cluster-size": ["cluster-cpu-3", "cluster-cpu-growth"],
   "ordinary-load": ["ordinary-members", "ordinary-p99", "ordinary-cpu-4", "ordinary-idle"],
   "three-replicas": ["three-ingest", "three-queries"],
+  "wal-sync": ["wal-sync-cpu"],
   "remote-write-2": ["remote-write-2-cpu"],
   otlp: ["otlp-cpu", "otlp-json-cpu"],
   "histogram-ingest": ["histogram-ingest-cpu", "histogram-memory"],

@@ -20,7 +20,7 @@ export const exemplarMetadataStoreModule = module(
     { limits, deletedTenants, rings, rpc, ingester: { member, publisher } },
   ) => {
     const { ingester, tsdb } = config;
-    const { wal } = ingesterOptions(config, undefined, () => rings.weakestQuorum.copies > 1);
+    const { wal } = ingesterOptions(config);
     // With the WAL of samples, whose own loss the tokens file reveals.
     const endMark = { file: `${wal.directory}/~exemplars-end`, bootId: machine.bootId };
     const options = {

@@ -50,8 +50,7 @@ export const ingesterModules: readonly Module<Parts>[] = [
       const isBucketRead = (): boolean =>
         isSingleProcess || (sharesBucket(context) && bucketGate.mismatch === undefined);
       const endMark = { file: volumeFiles(config).changingFile, bootId: machine.bootId };
-      const isReplicated = (): boolean => rings.weakestQuorum.copies > 1;
-      const part: Ingester = new Ingester(ingesterOptions(config, endMark, isReplicated), {
+      const part: Ingester = new Ingester(ingesterOptions(config, endMark), {
         ...machine,
         files: machine.fileSystem,
         logger: machine.logger.child({ component: "ingester" }),

@@ -60,7 +60,6 @@ export function distributorOptions(
 export function ingesterOptions(
   { ingester, tsdb }: Config,
   endMark?: EndMarkOptions,
-  isReplicated = (): boolean => false,
 ): IngesterOptions {
   const { wal } = ingester;
   return {
@@ -71,9 +70,8 @@ export function ingesterOptions(
       commitDelayMsMax: 4,
       directory: wal.dir,
       endMark,
-      isReplicated,
       segmentBytes: wal.segmentSizeBytes,
-      sync: wal.sync,
+      sync: wal.sync === "auto" ? "commit" : wal.sync,
       syncIntervalMs: wal.syncIntervalMs,
       onCorruption: wal.onCorruption,
     },

@@ -1,4 +1,4 @@
-/** With default settings, a power cut takes nothing that was acknowledged by its only copy. */
+/** With default settings, a power cut takes nothing that was acknowledged. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { encodeOtlp, nanos, resourceMetrics } from "../../e2e/harness/otlp.ts";
@@ -10,7 +10,7 @@ import { MemoryFileSystem } from "../testkit/memory-file-system.ts";
 import { namedSeries, writeBody } from "../testkit/remote-write.ts";
 import { TestClock } from "../testkit/test-clock.ts";
 import { type AppFixture, during, get, newApp, until } from "./app-fixture.ts";
-import { addressOf, newSite, type Process } from "./bucket-fixture.ts";
+import { addressOf, COMPLETE, newSite, type Site } from "./bucket-fixture.ts";
 
 const API = "/prometheus/api/v1";
 const RULES = "/prometheus/config/v1/rules/ns";
@@ -121,30 +121,25 @@ test("an explicit ingester.wal.sync wins [slow]", async () => {
   assert.equal(await syncsOf(process), before);
 });
 
-test("members sync for each push only while some distributor waits for one copy [slow]", async () => {
-  const { clock, launch, newBucket } = newSite();
-  const { ingester, ring } = defaultConfig();
-  const [bucket, join] = [newBucket(), [addressOf("a")]];
-  // No interval ends during the test.
-  const config = { ingester: { ...ingester, wal: { ...ingester.wal, syncIntervalMs: 3_600_000 } } };
-  const members = ["a", "b", "c"].map((id) => launch(bucket, { member: { id, join }, config }));
-  await during(clock, Promise.all(members.map(({ app }) => app.start())));
-  await clock.advance(5000);
-  const total = async (): Promise<number> =>
-    (await Promise.all(members.map(syncsOf))).reduce((sum, count) => sum + count);
-  const syncsOfTenPushes = async (distributor: Process): Promise<number> => {
-    const before = await total();
-    for (let count = 0; count < 10; count++) await distributor.push();
-    return (await total()) - before;
+test("a power cut of all three members loses nothing, and queries do not warn [slow]", async () => {
+  const [before, join] = [newSite(), [addressOf("a")]];
+  const bucket = before.newBucket();
+  const boot = async ({ clock, launch }: Site, disks: readonly MemoryFileSystem[]) => {
+    const members = ["a", "b", "c"].map((id, at) =>
+      launch(bucket, { member: { id, join }, disk: must(disks[at], "each has a disk") }),
+    );
+    await during(clock, Promise.all(members.map(({ app }) => app.start())));
+    return members;
   };
-  assert.equal(await syncsOfTenPushes(must(members[0], "there are three")), 0);
-
-  const single = launch(bucket, {
-    member: { id: "d", join },
-    config: { target: ["distributor"], ring: { ...ring, instanceId: "d", replicationFactor: 1 } },
-  });
-  await during(clock, single.app.start());
-  await clock.advance(5000);
-  assert.equal(await syncsOfTenPushes(single), 10);
-  await Promise.all([single, ...members].map((one) => one.stop()));
+  const first = await boot(before, [1, 2, 3].map(() => new MemoryFileSystem()));
+  await before.clock.advance(5000);
+  for (let count = 0; count < 20; count++) await first[count % 3]?.push();
+  const disks = first.map(({ disk }) => disk.crash(UNLUCKY));
+  // The first site's clock stands still from here on, so its members do nothing more.
+  const after = newSite();
+  await after.clock.advance(before.clock.nowMs() - after.clock.nowMs() + 60_000);
+  const second = await boot(after, disks);
+  await after.clock.advance(5000);
+  for (const member of second) assert.deepEqual(await member.read("1h"), COMPLETE(20));
+  await Promise.all([...first, ...second].map((one) => one.stop()));
 });

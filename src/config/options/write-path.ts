@@ -128,15 +128,15 @@ export const ingesterOptions = {
     }),
     sync: choice(["auto", "none", "interval", "commit"], {
       yaml: "ingester.wal.sync",
-      default: "auto",
+      default: "commit",
       basic: true,
-      doc: "When the WAL is fsynced. `auto`: `commit` where a push is acknowledged with one copy (a single process, or replication factor 1), and `interval` otherwise. `none`: left to the operating system; a machine crash loses unflushed data, a process crash loses nothing. `interval`: every `sync_interval`; a machine crash loses at most that interval. `commit`: before each acknowledgement; nothing acknowledged is lost, at the cost of one fsync per group of pushes.",
+      doc: "When the WAL is fsynced. `commit`: before each acknowledgement, once for each group of pushes; a power cut loses nothing. `interval`: every `sync_interval`; a power cut that hits two replicas loses up to that interval of acknowledged samples. `none`: left to the operating system; a power cut typically loses up to 30 s. A process crash loses nothing with any of them. `auto` is the same as `commit`.",
     }),
     syncIntervalMs: duration({
       yaml: "ingester.wal.sync_interval",
       default: "1s",
       min: 1,
-      doc: "Interval between WAL fsyncs, where they do not precede each acknowledgement.",
+      doc: "Interval between WAL fsyncs with `sync: interval`.",
     }),
     onCorruption: choice(["fail", "quarantine"], {
       yaml: "ingester.wal.on_corruption",

@@ -15,11 +15,8 @@ export interface WalOptions {
    * When `fdatasync` runs, and so what a power cut or a kernel crash can lose of what was acknowledged. (The end of
    * the process alone, kill -9 included, loses nothing under any of them.) "none": what the kernel has not written by
    * itself, typically 30 s; "interval": the last `syncIntervalMs`; "commit": nothing, for one fdatasync a group.
-   * "auto" is "interval" while `isReplicated`, and "commit" otherwise.
    */
-  readonly sync: "auto" | "none" | "interval" | "commit";
-  /** Whether every acknowledgement also waits for another ingester. Asked for each group. */
-  readonly isReplicated?: () => boolean;
+  readonly sync: "none" | "interval" | "commit";
   readonly syncIntervalMs: number;
   /** How long a group that is to be synced may wait for the senders of the last one (commit-delay.ts). */
   readonly commitDelayMsMax: number;

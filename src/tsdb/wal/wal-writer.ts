@@ -110,7 +110,7 @@ export class WalWriter {
     this.#file = new SegmentFile(options.directory, deps, end);
     this.#delay = new CommitDelay(deps.clock, options.commitDelayMsMax);
     this.#segment = end.segment + 1;
-    if (options.sync === "interval" || options.sync === "auto") {
+    if (options.sync === "interval") {
       this.#syncTimer = every(deps.clock, options.syncIntervalMs, () => this.#syncInBackground());
     }
   }
@@ -273,8 +273,8 @@ export class WalWriter {
     this.#groupInFlight = group;
     const startMs = this.#clock.monotonicMs();
     await this.#writeUntil(this.#pending.filled);
-    const { sync, isReplicated } = this.#options;
-    if (sync === "commit" || (sync === "auto" && isReplicated?.() !== true)) {
+    const { sync } = this.#options;
+    if (sync === "commit") {
       // One write of the end mark, after the sync, records both positions.
       await this.#sync();
       await this.#endMark?.idle;
