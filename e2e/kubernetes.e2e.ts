@@ -39,12 +39,14 @@ test("the chart on Kubernetes", {
 }, async (t) => {
   await using plane = new ControlPlane();
   await Promise.all([plane.start(), fillCompileCache()]);
-  const oldChart = await releasedChart(plane.folder, PREVIOUS.commit);
+  const previous = await releasedChart(plane.folder, PREVIOUS.commit);
+  // The chart of 0.4.0 is the last that installed without a listen address or a secret.
+  const open = await releasedChart(plane.folder, "875eef48");
   await Promise.all(
     Object.entries(SCENARIOS).map(([name, scenario], at) =>
       t.test(name, async () => {
         await using release = await Release.create(plane, `scenario-${at}`);
-        await scenario(release, oldChart);
+        await scenario(release, scenario === upgradeBesideUnreadyPod ? open : previous);
       }),
     ),
   );

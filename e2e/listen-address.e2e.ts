@@ -1,4 +1,4 @@
-/** Where the HTTP port listens with no address set, across an upgrade and a rollback. 127.0.0.2 stands for another machine. */
+/** Where the HTTP port listens with no address set, also after an upgrade. 127.0.0.2 stands for another machine. */
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
@@ -7,13 +7,12 @@ import { freePort } from "./harness/free-port.ts";
 import { ROOT, shell } from "./harness/installed.ts";
 import { pollUntil } from "./harness/poll.ts";
 import { Program } from "./harness/program.ts";
-import { buildRelease, unlessHistory } from "./upgrade/release.ts";
 
 /** Starts and stops it. Resolves to the hosts at which it was ready, or to its log if it refused to start. */
-async function run(checkout: string, data: string, ...flags: string[]): Promise<string> {
+async function run(data: string, ...flags: string[]): Promise<string> {
   const port = await freePort();
   const own = [`-data-dir=${data}`, `-server.http-listen-port=${port}`, ...flags];
-  const words = [join(checkout, "bin/muninn.js"), ...own];
+  const words = [join(ROOT, "bin/muninn.js"), ...own];
   const program = new Program({ name: "muninn", command: process.execPath, arguments: words });
   try {
     const isSettled = (): boolean => program.exit !== undefined || /msg=ready/.test(program.output);
@@ -32,26 +31,20 @@ async function run(checkout: string, data: string, ...flags: string[]): Promise<
 const LOOPBACK = "localhost 127.0.0.1";
 const OPEN = `${LOOPBACK} 127.0.0.2`;
 
-test("an upgrade is refused with lines that both releases accept, and a new installation is not", {
-  skip: unlessHistory(),
-}, async () => {
-  await using folder = await temporaryFolder("listen");
-  const previous = await buildRelease();
-  const [old, fresh] = [join(folder.path, "old"), join(folder.path, "fresh")];
-  assert.equal(await run(previous, old), OPEN);
-  const files = (): Promise<string> => shell(old, "find", "-printf", "%p %s %T@\n");
+test("an upgrade from 0.4.0 is refused with lines that work, and a new installation is not", async () => {
+  await using old = await temporaryFolder("listen-old");
+  await using fresh = await temporaryFolder("listen-fresh");
+  await shell(old.path, "tar", "-xzf", join(import.meta.dirname, "upgrade/875eef48.tar.gz"));
+  const files = (): Promise<string> => shell(old.path, "find", "-printf", "%p %s %T@\n");
   const before = await files();
-  const refusal = await run(ROOT, old);
+  const refusal = await run(old.path);
   assert.match(refusal, /^exit 1: .*listen-address-needed/s);
   assert.equal(await files(), before);
 
   const [open = "", closed = ""] = refusal.match(/-server\.http-listen-address=\S+/g) ?? [];
-  for (const checkout of [ROOT, previous]) {
-    assert.equal(await run(checkout, old, open), OPEN);
-    assert.equal(await run(checkout, old, closed), LOOPBACK);
-  }
+  assert.equal(await run(old.path, open), OPEN);
+  assert.equal(await run(old.path, closed), LOOPBACK);
 
-  assert.equal(await run(ROOT, fresh), LOOPBACK);
-  assert.equal(await run(previous, fresh, closed), LOOPBACK);
-  assert.equal(await run(ROOT, fresh), LOOPBACK);
+  assert.equal(await run(fresh.path), LOOPBACK);
+  assert.equal(await run(fresh.path), LOOPBACK);
 });

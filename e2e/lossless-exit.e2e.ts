@@ -1,16 +1,15 @@
-/** Samples that only lossless copies still have reach a plain Prometheus, and the previous release after a rollback. */
+/** Samples that only lossless copies still have reach a plain Prometheus, and can become raw blocks again. */
 import assert from "node:assert/strict";
-import { mkdir } from "node:fs/promises";
+import { mkdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
-import { compactAtOnce, compacted, listBlocks } from "./harness/compaction.ts";
+import { compactAtOnce, listBlocks } from "./harness/compaction.ts";
 import { blocksOf } from "./harness/manual.ts";
 import { ManualSite, QUICK_COMPACTOR } from "./harness/manual-site.ts";
 import { pollUntil } from "./harness/poll.ts";
 import { Prometheus } from "./harness/prometheus.ts";
 import { Api } from "./harness/query.ts";
 import { unlessInstalled } from "./harness/requirements.ts";
-import { buildRelease, unlessHistory } from "./upgrade/release.ts";
 
 const DAY_MS = 86_400_000;
 const END_MS = (Math.floor(Date.now() / DAY_MS) - 3) * DAY_MS;
@@ -35,14 +34,13 @@ const STORED = SERIES.map(({ labels, samples }) => ({
 
 async function assertWhole(api: Api): Promise<true> {
   assert.deepEqual((await api.instant(`m[${DAYS}d]`, END_MS)).result, STORED);
-  // The previous release would choose 5 m data for this.
   const { result } = await api.instant(`sum(count_over_time(m[${DAYS}d]))`, END_MS);
   assert.deepEqual(result, [{ metric: {}, value: [END_MS / 1000, String(2 * DAYS * 288)] }]);
   return true;
 }
 
-test("expired raw blocks come back for Prometheus, and for a rollback", {
-  skip: unlessInstalled("prometheus", "curl", "jq") || unlessHistory(),
+test("expired raw blocks come back for Prometheus, and for Mimir or Thanos", {
+  skip: unlessInstalled("prometheus", "curl"),
 }, async () => {
   await using site = await ManualSite.create();
   const apiOf = ({ url }: { url: string }) => new Api(`${url}/prometheus`, TENANT);
@@ -72,18 +70,15 @@ test("expired raw blocks come back for Prometheus, and for a rollback", {
     await assertWhole(new Api(prometheus.url));
     await muninn.stop();
   }
-  {
-    await site.configure("limits: {compactor_downsampling_enabled: false}\n");
-    await using muninn = await site.start(QUICK_COMPACTOR);
-    for (const step of blocksOf("operate/upgrade.md", "Lossless copies")) await site.run(step);
-    await compacted(muninn);
-    await pollUntil("every sample", 60_000, () => assertWhole(apiOf(muninn)));
-    await muninn.stop();
-  }
   await site.configure("");
-  await using previous = await site.start(QUICK_COMPACTOR, site.data, await buildRelease());
-  await assertWhole(apiOf(previous));
-  await compacted(previous);
-  await assertWhole(apiOf(previous));
-  assert.doesNotMatch(previous.program.output, /level=error/);
+  for (const step of blocksOf("migrate/mimir-and-thanos.md", "Back to Mimir or Thanos"))
+    await site.run(step);
+  // Those systems read only the raw blocks.
+  await rm(join(site.data, "blocks", TENANT, "downsampled"), { recursive: true });
+  await rm(join(site.data, "blocks", TENANT, "bucket-index.json.gz"));
+  await using muninn = await site.start(
+    [`-blocks-storage.filesystem.dir=${join(site.data, "blocks")}`],
+    site.at("other"),
+  );
+  await assertWhole(apiOf(muninn));
 });

@@ -11,17 +11,15 @@ import type { ClusterNode } from "./harness/cluster-node.ts";
 import { ClusterWriter } from "./harness/cluster-writer.ts";
 import { compacted } from "./harness/compaction.ts";
 import { temporaryFolder } from "./harness/folder.ts";
-import { blocksOf, runBlock } from "./harness/manual.ts";
 import { Muninn } from "./harness/muninn.ts";
 import { delay, pollUntil } from "./harness/poll.ts";
 import { Api } from "./harness/query.ts";
-import { unlessInstalled } from "./harness/requirements.ts";
 import { checkWindows } from "./upgrade/check.ts";
-import { BATCHES, DOWNSAMPLED_ONLY, TENANTS } from "./upgrade/model.ts";
+import { BATCHES, DOWNSAMPLED_ONLY } from "./upgrade/model.ts";
 import { buildRelease, PREVIOUS, unlessHistory } from "./upgrade/release.ts";
 import { checkRulesContinued, RULED_TENANT, startRules } from "./upgrade/ruled-tenant.ts";
 
-const skip = unlessHistory() || unlessInstalled("jq");
+const skip = unlessHistory();
 const OLD = skip === false ? await buildRelease() : "";
 
 const TENANT = "load";
@@ -178,20 +176,6 @@ async function assertNoWarnings(cluster: Cluster, stage: string): Promise<void> 
   }
 }
 
-/** The manual's steps before a rollback. No raw block has expired here. */
-async function removeLosslessCopies(cluster: Cluster, bucket: string): Promise<void> {
-  const compactor = cluster.node("compactor-1");
-  const { flags } = compactor;
-  await compactor.stop();
-  const [, mark = ""] = blocksOf("operate/upgrade.md", "Lossless copies");
-  const own = mark.replaceAll(/-config\.file=\S+/g, `-blocks-storage.filesystem.dir=${bucket}`);
-  for (const tenant of TENANTS) await runBlock(own.replaceAll("team-a", tenant));
-  compactor.flags = [...flags, "-compactor.downsampling-enabled=false"];
-  await compactor.start();
-  compactor.flags = flags;
-  await compacted(compactor.muninn);
-}
-
 test("a cluster under load is upgraded and rolled back, and no write or query fails", {
   skip,
 }, async () => {
@@ -207,17 +191,12 @@ test("a cluster under load is upgraded and rolled back, and no write or query fa
   await compacted(cluster.node("compactor-1").muninn);
   await load.check("upgraded");
 
-  await removeLosslessCopies(cluster, join(folder.path, "blocks"));
-  for (const node of inOrder(cluster)) {
-    await load.replace(node, OLD);
-    // It makes its 5 m copies again.
-    if (node.name === "compactor-1") await compacted(node.muninn);
-  }
+  for (const node of inOrder(cluster)) await load.replace(node, OLD);
   await assertNoWarnings(cluster, "rolled back");
   await load[Symbol.asyncDispose]();
   const frontend = cluster.node("query-frontend-1");
   assert.equal(await load.writer.verify(frontend.api(TENANT)), load.writer.acknowledgedSamples);
-  await checkWindows(cluster.api("team-b"), "team-b", BATCHES.rewritten);
+  await checkWindows(cluster.api("team-b"), "team-b", BATCHES.rewritten, true);
   await checkRulesContinued(frontend.muninn, alerts, Date.now());
 });
 

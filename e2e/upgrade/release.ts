@@ -6,7 +6,7 @@ import { dirname, join } from "node:path";
 import { promisify } from "node:util";
 import { skipUnless } from "../harness/requirements.ts";
 
-export const PREVIOUS = { version: "0.4.0", commit: "875eef48" } as const;
+export const PREVIOUS = { version: "0.5.0", commit: "175eaeaa" } as const;
 
 const CHECKOUT = join(import.meta.dirname, "../..");
 const run = promisify(execFile);

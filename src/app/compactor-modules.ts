@@ -1,10 +1,7 @@
 /** The compactor and its member of the ring. */
-import { others } from "../cluster/members.ts";
-import { processesWithoutLossless } from "../cluster/old-members.ts";
 import { instanceId } from "../cluster/ring-names.ts";
 import { CompactorComponent } from "../compactor/component.ts";
 import { ringOwnership } from "../compactor/ownership.ts";
-import { membersLacking } from "../replication/capabilities.ts";
 import { deletionState } from "../replication/deletion-state.ts";
 import { compactorOptions } from "./compactor-options.ts";
 import { deletionConfirmations } from "./deletion-confirmations.ts";
@@ -60,10 +57,6 @@ export const compactorModules: readonly Module<Parts>[] = [
         deletedTenants,
         indexes: bucketIndexes,
         awaitedIngesters: parts.deletionConfirmations,
-        oldMembers: () => [
-          ...membersLacking(rings.all, "lossless"),
-          ...(cluster.gossip ? processesWithoutLossless(others(cluster.gossip)) : []),
-        ],
         bucket: bucket.bucketFor("compactor"),
         ...(cluster.isSingleProcess
           ? {}

@@ -2,9 +2,7 @@
 import { OpError } from "../base/errors.ts";
 import type { FileSystem } from "../base/file-system.ts";
 import { unlessMissing } from "../base/own-files.ts";
-import type { Cluster } from "../cluster/cluster.ts";
 import { hasIngester } from "../cluster/ring-names.ts";
-import type { Rings } from "../cluster/rings.ts";
 import { isClusterMember } from "../config/cluster-checks.ts";
 import type { Config } from "../config/config.ts";
 import { isWalInTsdb } from "../config/wal-place.ts";
@@ -64,16 +62,8 @@ export async function checkDiskListenAddress(config: Config, files: FileSystem):
   if (path !== undefined) throw refusal(`${path} was written by ${EARLIER_RELEASE}`);
 }
 
-/** The same for a member without an ingester, which learns of the upgrade from the others. */
-export function checkClusterListenAddress(config: Config, cluster: Cluster, rings: Rings): void {
-  if (!isLoopbackByDefault(config) || hasIngester(config)) return;
-  const entries = rings.all.flatMap(({ view }) => view.members);
-  const isMixed = entries.some(({ instance }) => instance.metadata["muninn"]?.startsWith("0.4."));
-  if (isMixed || cluster.hasUpgradedPeer) throw refusal(`this cluster has run ${EARLIER_RELEASE}`);
-}
-
 /** Returns a path of this process that release 0.4.0 or earlier has written, if there is one. */
-export async function earlierPath(config: Config, files: FileSystem): Promise<string | undefined> {
+async function earlierPath(config: Config, files: FileSystem): Promise<string | undefined> {
   const wal = await readWal(config, files);
   if (wal?.isBegun === true && !wal.isMarked)
     return isWalInTsdb(config) ? config.tsdb.dir : config.ingester.wal.dir;

@@ -26,7 +26,7 @@ export const pendingDeletionsModule = moduleOf<Parts>()(
       call: keyof DeletionLister,
       tenant: string,
     ): Promise<readonly SeriesDeletion[]> => {
-      // Several at once, so that one that is down or runs 0.4.0 hides no request.
+      // Several at once, so that one that is down hides no request.
       const serving = rings.ingester.view.members.filter(servesReads);
       const first = random.uint32() % Math.max(1, serving.length);
       const asked = [...serving.slice(first), ...serving.slice(0, first)].slice(0, ASKED_MAX);

@@ -12,10 +12,8 @@ import type { DataDirLock } from "../sys/data-dir-lock.ts";
 import { discardEmptyDirectory } from "../tsdb/data-remover.ts";
 import { restoreLabel } from "./cluster-label.ts";
 import {
-  checkClusterListenAddress,
   checkDiskListenAddress,
   checkMemberListenAddress,
-  earlierPath,
   unmarkUnusedWal,
 } from "./listen-address.ts";
 import { type Module, moduleOf } from "./module.ts";
@@ -91,11 +89,7 @@ export const processModules: readonly Module<Parts>[] = [
       part,
       start: async () => {
         await restoreLabel(context, part, parts);
-        // A disk that cannot be read is the ingester's to report.
-        const earlier = await earlierPath(context.config, context.machine.fileSystem).catch(
-          () => undefined,
-        );
-        await part.start({ isUpgraded: earlier !== undefined });
+        await part.start();
         const [auth, runtime] = [parts.http.credentialsDigest, parts.limits.digest];
         const publish = (): void => part.advertise({ auth: auth.value, runtime: runtime.value });
         for (const digest of [auth, runtime]) digest.onChange(publish);
@@ -110,15 +104,7 @@ export const processModules: readonly Module<Parts>[] = [
     const part = new Rings(context, cluster);
     return {
       part,
-      start: async () => {
-        await part.start();
-        try {
-          checkClusterListenAddress(context.config, cluster, part);
-        } catch (error) {
-          part.stop();
-          throw error;
-        }
-      },
+      start: () => part.start(),
       stop: async () => part.stop(),
       progress: () => "waiting for the heartbeats of running members; this clock may be ahead",
     };

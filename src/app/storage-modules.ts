@@ -13,7 +13,6 @@ import { bucketMetrics } from "../objstore/metrics.ts";
 import { listDeletions } from "../replication/adoption.ts";
 import { watchBucketChanges } from "../replication/bucket-changes.ts";
 import { BucketGate, bucketSection } from "../replication/bucket-gate.ts";
-import { membersLacking } from "../replication/capabilities.ts";
 import { announcedDeletions, cutOffIngesters, deletedByMs } from "../replication/deletion-state.ts";
 import { Manifest } from "../tsdb/manifest.ts";
 import { Caches } from "./caches.ts";
@@ -94,13 +93,10 @@ export const identityModules: readonly Module<Parts>[] = [
     "deletedTenants",
     ["bucket", "bucketGate", "rings"],
     ({ machine }, { bucket, bucketGate: trust, rings }) => {
-      // A sidecar hides no tenant itself, and its entry outlasts it until it is forgotten.
-      const others = rings.all.filter((ring) => ring !== rings.sidecar);
       const part = new DeletedTenants({
         ...machine,
         trust,
         announced: () => announcedDeletions(rings.compactor.view, rings.ingester.view),
-        canSuspend: () => membersLacking(others, "suspend").length === 0,
         bucket: bucket.bucketFor("deleted-tenants"),
       });
       const start = async (): Promise<void> => {

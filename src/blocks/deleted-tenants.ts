@@ -35,8 +35,6 @@ export interface DeletedTenantsDependencies {
   readonly trust?: BucketTrust;
   /** Returns a value that changes with each announced deletion. */
   readonly announced?: () => string;
-  /** Whether every member of the cluster hides a suspended tenant. Absent: yes. */
-  readonly canSuspend?: () => boolean;
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -258,10 +256,7 @@ export class DeletedTenants {
   async suspend(tenant: string, requestedAtMs: number): Promise<void> {
     // The mark has whole seconds, and other compactors take the time from it.
     const atMs = Math.max(0, Math.floor(requestedAtMs / 1000) * 1000);
-    // Members of 0.4.0 hide a tenant only by erasing it.
-    const isSuspension = this.#deps.canSuspend?.() ?? true;
-    if (isSuspension) await this.#announce({ tenant, atMs, isSuspension });
-    else await this.erase(tenant, atMs, requestedAtMs);
+    await this.#announce({ tenant, atMs, isSuspension: true });
   }
 
   /** Makes the deletion that was requested then final, unless it is. The record is later than the request, so that the ring changes. */

@@ -214,14 +214,8 @@ export class Cluster {
     });
   }
 
-  /** Whether a running member has said that its disk is from release 0.4.0 or earlier. */
-  get hasUpgradedPeer(): boolean {
-    const peers = this.gossip === undefined ? [] : others(this.gossip);
-    return peers.some(({ meta }) => parseMeta(meta)["upgraded"] === "yes");
-  }
-
-  /** Starts listening and bootstraps from the seeds. `isUpgraded` is for the others' `hasUpgradedPeer`. */
-  async start({ isUpgraded = false } = {}): Promise<void> {
+  /** Starts listening and bootstraps from the seeds. */
+  async start(): Promise<void> {
     const { gossip } = this;
     if (gossip === undefined) return;
     const { logger } = this.#context.machine;
@@ -234,7 +228,6 @@ export class Cluster {
       const where = `${this.#config.bindAddr}:${this.#config.bindPort}`;
       throw cannotGossip(error, where);
     }
-    if (isUpgraded) this.advertise({ upgraded: "yes" });
     logger.info(
       { address: addressText(gossip.address), node: gossip.status.nodeName, label: this.label },
       "gossip is listening",

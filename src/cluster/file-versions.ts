@@ -71,7 +71,7 @@ export class FileVersions {
     const entries = (this.#gossip?.members ?? []).flatMap(({ name, status, meta }): Entry[] => {
       const texts = this.#parsed.getOrInsertComputed(meta, parseMeta);
       const digest = texts[key];
-      // A member that is starting, or of release 0.4.0, publishes none.
+      // A member that is starting publishes none.
       if (status !== "alive" || digest === undefined) return [];
       return [
         { name: texts["ingester"] ?? name, isOwn: name === own, role: texts["role"], digest },

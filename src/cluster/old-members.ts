@@ -4,17 +4,7 @@ import { namesText } from "../replication/state.ts";
 import { type FirstHeartbeatsDependencies, startsById } from "./first-heartbeats.ts";
 import { parseMeta } from "./members.ts";
 
-const TOO_OLD = /^0\.[1-3]\./;
-
-/** Those of release 0.4.0, also if they are in no ring, or not yet. */
-export function processesWithoutLossless(
-  processes: ReturnType<FirstHeartbeatsDependencies["processes"]>,
-): string[] {
-  return processes.flatMap(({ name, meta }) => {
-    const texts = parseMeta(meta);
-    return "role" in texts && !("lossless" in texts) ? `process ${name}` : [];
-  });
-}
+const TOO_OLD = /^0\.[1-4]\./;
 
 /** Entries alone prove nothing: those of a cluster that was stopped for the upgrade are still in the ring. */
 export function refuseOldMembers({
@@ -37,6 +27,6 @@ export function refuseOldMembers({
   if (names.length === 0) return;
   throw new OpError(
     "member-too-old",
-    `these members run a release older than 0.4.0: ${namesText(names)}. Upgrade all members to 0.4.0 first, or stop the whole cluster and start it with this release (docs/reference/older-releases.md)`,
+    `these members run a release older than 0.5.0: ${namesText(names)}. Upgrade all members to 0.5.0 first, or stop the whole cluster and start it with this release (docs/reference/older-releases.md)`,
   );
 }

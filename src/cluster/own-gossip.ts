@@ -9,7 +9,7 @@ import { interfaceChoice } from "./interfaces.ts";
 import { hasIngester, instanceId } from "./ring-names.ts";
 import { gossipKeys, tokenFingerprints } from "./secrets.ts";
 
-export type MetaFlags = Partial<Record<"settled" | "upgraded", "yes"> & FileDigests> & {
+export type MetaFlags = Partial<Record<"settled", "yes"> & FileDigests> & {
   /** The RPC address at which it lists its queries. */
   queries?: string;
 };
@@ -62,6 +62,7 @@ export function metaOf(context: Context, startedAtMs: number, flags: MetaFlags):
     ...(zone === "" ? {} : { zone }),
     ...(ingester === undefined ? {} : { ingester }),
     started_ms: String(startedAtMs),
+    // A compactor of 0.5.0 writes no lossless copy beside a member without this.
     lossless: "yes",
     ...(context.config.server.rpcTls.certFile !== "" && { tls: "yes" }),
     tokens: tokenFingerprints(context.config),

@@ -46,8 +46,7 @@ const JOBS_A_TURN = 4;
 const MIGRATIONS_A_TURN = 16;
 const EXPIRY_PERIOD_MS = 24 * 3_600_000;
 
-export interface CompactorDependencies
-  extends Pick<CleanerDependencies, "oldMembers" | "awaitedIngesters"> {
+export interface CompactorDependencies extends Pick<CleanerDependencies, "awaitedIngesters"> {
   readonly bucket: Bucket;
   readonly runner: JobRunner;
   readonly clock: Clock;
@@ -241,7 +240,6 @@ export class Compactor {
       ...(lastSuccessMs === undefined ? {} : { lastSuccessMs }),
       ...this.#dispatcher.status,
       deletions: this.#cleaner.reports.all,
-      oldMembers: this.#deps.oldMembers?.() ?? [],
     };
   }
 

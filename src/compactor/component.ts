@@ -41,8 +41,6 @@ export interface CompactorComponentDependencies
   readonly indexes?: Pick<BucketIndexes, "reload"> | undefined;
   /** Absent: there are no other compactors. */
   readonly ownership?: Ownership;
-  /** Members that cannot read lossless copies. */
-  readonly oldMembers?: () => readonly string[];
   /** Absent: threads on the machine's disk, which `files` must be then. */
   readonly compactionWorkers?: CompactionWorkers;
   readonly memory?: ProcessMemory;

@@ -22,8 +22,6 @@ export interface ReviewDependencies {
   readonly times: { read(signal: AbortSignal): Promise<Times> };
   /** Absent where nothing is deleted. */
   readonly markAges?: MarkAges;
-  /** Members that cannot read lossless copies. Absent: there are no other members. */
-  readonly oldMembers?: () => readonly string[];
 }
 
 export interface TenantReview {
@@ -91,10 +89,7 @@ export async function reviewTenant(
   const limits = deps.limits.forTenant(tenant);
   const settings = {
     options,
-    plan: {
-      ...planOptionsOf(limits, options, isKnown ? deletions : []),
-      isLosslessHeld: (deps.oldMembers?.().length ?? 0) > 0,
-    },
+    plan: planOptionsOf(limits, options, isKnown ? deletions : []),
     partialDelayMs: limits.compactorPartialBlockDeletionDelayMs,
     limitsPauseReason: deps.limits.pauseReason,
     deletionsPauseReason: isKnown

@@ -15,8 +15,6 @@ export interface CompactorStatus {
   readonly waiting: readonly WaitingJob[];
   /** Of the tenants that this compactor cleans up. */
   readonly deletions: readonly DeletionReport[];
-  /** Members that cannot read lossless copies. None is written while there are any. */
-  readonly oldMembers: readonly string[];
 }
 
 export interface RoundStatus {

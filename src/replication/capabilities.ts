@@ -2,35 +2,11 @@
 import type { Member, RingView } from "../ring/ring-view.ts";
 import { type Metadata, stateOf, withState } from "./state.ts";
 
-/** Release 0.4.0 has all of these, and uses a feature only with peers that list it. */
-const OF_PREVIOUS_RELEASE = [
-  "announces",
-  "deltas",
-  "downsampled-v2",
-  "exemplars",
-  "ha-failover",
-  "histograms",
-  "intervals",
-  "joined",
-  "last-other",
-  "repair",
-  "repair-v2",
-  "rule-results",
-  "sidecars",
-  "starts",
-];
+/** Release 0.5.0 has all of these, and uses a feature only with peers that list it. */
+const OF_PREVIOUS_RELEASE = ["suspend", "lossless", "policy", "first-rows"];
 
 /** Those that the previous release lacks. Never reuse a name. Every heartbeat carries the list, so keep names short. */
-const CAPABILITIES = [
-  // Hides a deleted tenant without erasing it, until its deletion delay is over.
-  "suspend",
-  // Reads lossless copies.
-  "lossless",
-  // Applies the label policy of a request.
-  "policy",
-  // Takes joined push frames that mark where each push begins.
-  "first-rows",
-] as const;
+const CAPABILITIES = [] as const;
 
 export type Capability = (typeof CAPABILITIES)[number];
 

@@ -85,7 +85,7 @@ export class Senders {
         backlogMs: Math.min(backlogMs, one.backlogMs ?? Infinity),
       };
     };
-    // A failure starts no wait. Ingesters of release 0.4.0 lack the call.
+    // A failure starts no wait.
     const calls = Promise.allSettled(senderProgress(tenant).map((call) => call.then(add)));
     await within(clock, ANSWER_MS, calls);
     clock.after(SHARED_MS, () => void this.#calls.delete(tenant));

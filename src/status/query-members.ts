@@ -67,7 +67,7 @@ export class QueryMembers {
     const { role = "", ingester: node = name, queries: address } = parseMeta(meta);
     if (!role.split(",").some((one) => ROLES.has(one))) return undefined;
     if (status === "dead") return { node, queries: DOWN };
-    if (address === undefined) return { node, queries: "still starting, or on release 0.4.0" };
+    if (address === undefined) return { node, queries: "still starting" };
     return { node, queries: this.#pool.clientFor({ instanceId: name, address }) };
   }
 

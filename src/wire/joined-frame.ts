@@ -54,15 +54,15 @@ export function asJoinable(bytes: Uint8Array): JoinableFrame | undefined {
   return { bytes, seriesCount, firstMs, lastMs, laterTimesAt };
 }
 
-/** One frame with the rows of all, in order. They must have the same flags. `marksFirstRows`: the receiver has the capability. */
-export function joinFrames(frames: readonly JoinableFrame[], marksFirstRows: boolean): Uint8Array {
+/** One frame with the rows of all, in order. They must have the same flags. */
+export function joinFrames(frames: readonly JoinableFrame[]): Uint8Array {
   let seriesCount = 0;
   let sizeBytesMax = HEADER_BYTES + CRC_BYTES;
   for (const frame of frames) {
     seriesCount += frame.seriesCount;
     sizeBytesMax += frame.bytes.length + TIME_BYTES_MAX;
   }
-  const markBytes = marksFirstRows ? Math.ceil(seriesCount / 8) : 0;
+  const markBytes = Math.ceil(seriesCount / 8);
   const joined = Buffer.allocUnsafe(sizeBytesMax + markBytes);
   let idsAt = HEADER_BYTES;
   let valuesAt = idsAt + ID_BYTES * seriesCount;
@@ -87,9 +87,8 @@ export function joinFrames(frames: readonly JoinableFrame[], marksFirstRows: boo
     previousMs = lastMs;
   }
   const end = timesAt + markBytes;
-  if (marksFirstRows) markFirstRows(joined.subarray(timesAt, end), frames);
-  const flags = FLAG_JOINED | (marksFirstRows ? FLAG_FIRST_ROWS : 0);
-  joined.writeUInt16LE(joined.readUInt16LE(6) | flags, 6);
+  markFirstRows(joined.subarray(timesAt, end), frames);
+  joined.writeUInt16LE(joined.readUInt16LE(6) | FLAG_JOINED | FLAG_FIRST_ROWS, 6);
   joined.writeUInt32LE(seriesCount, 8);
   joined.writeUInt32LE(seriesCount, 12);
   return joined.subarray(0, joined.writeUInt32LE(crc32c(joined.subarray(0, end)), end));

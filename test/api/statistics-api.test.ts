@@ -364,9 +364,3 @@ test("statistics warn if they may include a deleted tenant's series", async () =
   const { warnings } = await statistics.userStats("t", new AbortController().signal);
   assert.deepEqual(warnings, ["t may be deleted"]);
 });
-
-test("an ingester that would ignore a label policy is not asked for statistics", async () => {
-  const { status, body } = await api.get("status/tsdb?extra_label=job=api", "t");
-  assert.ok(status >= 500);
-  assert.match(body.error ?? "", /cannot apply a label policy until it is upgraded/);
-});

@@ -6,16 +6,13 @@ import { test } from "node:test";
 import { httpListenAddress } from "../../src/app/listen-address.ts";
 import { rulerOptions } from "../../src/app/ruler-options.ts";
 import { SeededRandom } from "../../src/base/random.ts";
-import { defaultConfig } from "../../src/config/defaults.ts";
 import { type Loaded, loadConfig } from "../../src/config/load.ts";
 import { printConfig } from "../../src/config/print.ts";
 import { SOURCE_FILE, sourceIdOf } from "../../src/sidecar/source-id.ts";
-import { BUILD } from "../../src/sys/build.ts";
 import { newHttpFixture } from "../http/http-fixture.ts";
 import { MemoryLogger } from "../testkit/loggers.ts";
 import { MemoryFileSystem } from "../testkit/memory-file-system.ts";
 import { type AppFixture, during, newApp, portOf, push } from "./app-fixture.ts";
-import { member, newNetwork } from "./member-fixture.ts";
 
 const WAL = "/data/wal";
 const MARK = "~loopback-default";
@@ -194,32 +191,4 @@ test("a lone ruler has nothing that tells of an upgrade, so it needs an address"
   const disk = new MemoryFileSystem();
   await assert.rejects(appOn(disk, "-target=ruler"), { ...NEEDED, message: /listen-address=::/ });
   await startAndStop(await appOn(disk, "-target=ruler", "-server.http-listen-address=localhost"));
-});
-
-test("a role in a cluster on loopback is refused if an ingester runs, or once ran, 0.4.0 [slow]", async (t) => {
-  const shared = { ...newNetwork(), replicationFactor: 1 };
-  const disk = new MemoryFileSystem();
-  const withIngester = async (check: () => Promise<void>): Promise<void> => {
-    const { app, clock } = member("127.0.0.1", ["ingester"], { ...shared, disk, explicit: [] });
-    await during(clock, app.start());
-    await check();
-    await during(clock, app.stop());
-  };
-  let host = 1;
-  const runRole = (httpListenAddress = "auto"): Promise<void> => {
-    const bindAddr = `127.0.0.${++host}`;
-    const own = { join: ["127.0.0.1"], memberlist: { bindAddr }, server: { httpListenAddress } };
-    return startAndStop(member(bindAddr, ["distributor"], { ...shared, ...own }));
-  };
-  const assertRefused = async (): Promise<void> => {
-    await assert.rejects(runRole(), { ...NEEDED, message: /cluster .*listen-address=::/ });
-    await runRole("localhost");
-  };
-  await withIngester(runRole);
-
-  const version = t.mock.property(BUILD, "version", "0.4.0");
-  await withIngester(() => (version.mock.restore(), assertRefused()));
-
-  await disk.remove(`${defaultConfig().ingester.wal.dir}/${MARK}`);
-  await withIngester(assertRefused);
 });

@@ -139,10 +139,10 @@ test("a team lists and cancels its queries on any member, and no others [slow]",
     }
     const unsure = await kill(whole, "own", own.id);
     assert.deepEqual([unsure.statusCode, /10.0.0.2/.test(unsure.json().error)], [503, true]);
-    // Release 0.4.0 advertises no address.
+    // A member that is starting advertises no address.
     frontend.app.parts.cluster?.advertise({ queries: undefined as never });
     await clock.advance(5000);
-    assert.match(await warnings("/queries"), /^Queries of 10.0.0.2 are missing: .*release 0.4.0/);
+    assert.match(await warnings("/queries"), /^Queries of 10.0.0.2 are missing: .*still starting/);
     await during(clock, frontend.app.stop());
     await clock.advance(5000);
     assert.equal(await warnings("/queries"), "");

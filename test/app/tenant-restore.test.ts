@@ -3,11 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { DeletedTenants } from "../../src/blocks/deleted-tenants.ts";
-import { RING_KEYS } from "../../src/cluster/ring-names.ts";
 import { defaultConfig } from "../../src/config/defaults.ts";
-import { ringOf } from "../../src/ring/descriptor.ts";
-import { RING_VALUE } from "../../src/ring/ring-value.ts";
-import { instance } from "../ring/fixture.ts";
 import { SILENT } from "../testkit/loggers.ts";
 import { writeTenantDeletion } from "../testkit/marks.ts";
 import { blocksOf, HOUR_MS, keysOf, MINUTE_MS, type Process, TENANT } from "./bucket-fixture.ts";
@@ -124,31 +120,14 @@ for (const [shape, ids] of Object.entries(SHAPES)) {
   });
 }
 
-test("a dead sidecar of 0.4.0 does not make a deletion final [slow]", async () => {
-  const site = await newInstallation([undefined]);
-  await fill(site);
-  const { cluster, rings } = site.first().app.parts;
-  const entry = instance("old", { metadata: { muninn: "0.4.0" }, heartbeatMs: site.clock.nowMs() });
-  cluster?.store.update(RING_KEYS.sidecar, RING_VALUE, () => ringOf([entry]));
-  await site.clock.advance(5 * MINUTE_MS);
-  assert.equal(rings?.sidecar.view.members.length, 1);
-  await site.first().deleteTenant();
-  await site.clock.advance(10_000);
-  assert.equal((await site.restore()).code, 0);
-  await site.clock.advance(10_000);
-  await expectEverywhere(site, WHOLE);
-  await site.stop();
-});
-
-test("beside a member of 0.4.0 a deletion erases at once, and a restore says what is gone [slow]", async () => {
+test("a restore of a tenant that members have erased says what is gone [slow]", async () => {
   const site = await newInstallation([undefined]);
   await site.push("up");
   await site.flush();
   await site.push("up");
   const { bucket, clock } = site;
   await writeTenantDeletion(bucket, TENANT, { requestedAtMs: clock.nowMs() });
-  const mixed = new DeletedTenants({ bucket, clock, logger: SILENT, canSuspend: () => false });
-  await mixed.suspend(TENANT, clock.nowMs());
+  await new DeletedTenants({ bucket, clock, logger: SILENT }).record(TENANT, clock.nowMs());
   await site.restart();
   const { code, text } = await site.restore();
   assert.equal(code, 1);

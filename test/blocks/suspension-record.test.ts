@@ -13,7 +13,7 @@ const KEY = "__mimir_cluster/muninn-deleted-tenants/team-a@1700000000000.suspend
 test("a suspension is an empty object, which hides the tenant and erases nothing", async () => {
   const clock = new TestClock(NOW_MS);
   const bucket = new MemoryBucket(clock);
-  const deps = { bucket, clock, logger: SILENT, canSuspend: () => true };
+  const deps = { bucket, clock, logger: SILENT };
   await writeTenantDeletion(bucket, "team-a", { requestedAtMs: NOW_MS });
   await new DeletedTenants(deps).suspend("team-a", NOW_MS);
   assert.equal((await bucket.get(KEY, 1))?.length, 0);

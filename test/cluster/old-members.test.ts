@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { processesWithoutLossless, refuseOldMembers } from "../../src/cluster/old-members.ts";
+import { refuseOldMembers } from "../../src/cluster/old-members.ts";
 import { BUILD } from "../../src/sys/build.ts";
 import { during } from "../app/app-fixture.ts";
 import { member, newNetwork } from "../app/member-fixture.ts";
@@ -15,58 +15,36 @@ function check(muninn: string, meta: object | undefined): void {
 
 const PROCESS = { role: "all", ingester: "a" };
 
-test("a running member of each release before 0.4.0 is named once", () => {
-  assert.throws(() => check("0.1.0", PROCESS), { message: /0\.4\.0: host\. Upgrade/ });
-  assert.throws(() => check("0.3.0", { ...PROCESS, started_ms: "4000" }), {
+test("a running member of each release before 0.5.0 is named once", () => {
+  assert.throws(() => check("0.1.0", PROCESS), { message: /0\.5\.0: host\. Upgrade/ });
+  assert.throws(() => check("0.4.0", { ...PROCESS, started_ms: "4000" }), {
     code: "member-too-old",
-    message: /0\.4\.0: a\. Upgrade/,
+    message: /0\.5\.0: a\. Upgrade/,
   });
 });
 
 test("later releases, other programs and the entries of a stopped cluster are accepted", () => {
-  for (const version of ["0.4.0", "0.5.0", "0.10.0", "1.0.0"])
+  for (const version of ["0.5.0", "0.6.0", "0.10.0", "1.0.0"])
     assert.doesNotThrow(() => check(version, { ...PROCESS, started_ms: "4000" }));
-  assert.doesNotThrow(() => check("0.3.0", {}));
-  assert.doesNotThrow(() => check("0.3.0", undefined));
+  assert.doesNotThrow(() => check("0.4.0", {}));
+  assert.doesNotThrow(() => check("0.4.0", undefined));
   assert.doesNotThrow(() => check("0.1.0", { ...PROCESS, started_ms: "6000" }));
 });
 
-test("a process of 0.4.0 holds lossless copies up, and another program does not", () => {
-  const metas = { old: PROCESS, current: { ...PROCESS, lossless: "yes" }, mimir: {} };
-  const processes = Object.entries(metas).map(([name, meta]) => ({
-    name,
-    meta: Buffer.from(JSON.stringify(meta)),
-  }));
-  assert.deepEqual(processesWithoutLossless(processes), ["process old"]);
-});
-
-test("members of this release do not hold lossless copies up [slow]", async () => {
-  const shared = { ...newNetwork(), replicationFactor: 1 };
-  const { clock } = shared;
-  const compactor = member("10.0.0.1", ["compactor"], shared);
-  const querier = member("10.0.0.2", ["querier"], { ...shared, join: ["10.0.0.1"] });
-  for (const { app } of [compactor, querier]) await during(clock, app.start());
-  await clock.advance(2000);
-  const { parts } = compactor.app;
-  assert.equal(parts.cluster?.gossip?.members.length, 2);
-  assert.deepEqual(parts.compactor?.compactor.status.oldMembers, []);
-  await during(clock, Promise.all([querier.app.stop(), compactor.app.stop()]));
-});
-
-test("a start is refused while a member of 0.3.0 runs, and succeeds once it has stopped [slow]", async (t) => {
+test("a start is refused while a member of 0.4.0 runs, and succeeds once it has stopped [slow]", async (t) => {
   const shared = { ...newNetwork(), replicationFactor: 1 };
   const { clock } = shared;
   const first = member("10.0.0.1", ["distributor"], shared);
   await during(clock, first.app.start());
   const joining = { ...shared, join: ["10.0.0.1"] };
-  const version = t.mock.property(BUILD, "version", "0.3.0");
+  const version = t.mock.property(BUILD, "version", "0.4.0");
   const old = member("10.0.0.2", ["ingester"], joining);
   await during(clock, old.app.start());
   version.mock.restore();
   await clock.advance(2000);
 
   const refused = member("10.0.0.3", ["querier"], joining);
-  await assert.rejects(during(clock, refused.app.start()), /older than 0\.4\.0: 10\.0\.0\.2\. /);
+  await assert.rejects(during(clock, refused.app.start()), /older than 0\.5\.0: 10\.0\.0\.2\. /);
   await during(clock, refused.app.stop());
   await during(clock, old.app.stop());
   const accepted = member("10.0.0.4", ["distributor"], joining);

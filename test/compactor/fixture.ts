@@ -61,7 +61,6 @@ export class TestTenant {
   logger: Logger = SILENT;
   limitsPauseReason: string | undefined;
   /** Members that cannot read lossless copies. */
-  oldMembers: readonly string[] = [];
   /** Those that have not confirmed the final series deletions. */
   awaitedIngesters = async (): Promise<readonly string[]> => [];
   /** Runs in `compactUntil`, before the cleanup. */
@@ -121,7 +120,6 @@ export class TestTenant {
           return pauseReason();
         },
       },
-      oldMembers: () => this.oldMembers,
       awaitedIngesters: () => this.awaitedIngesters(),
       ownership: { ownsTenant: () => true, ownsJob: () => true },
     });

@@ -92,16 +92,10 @@ test("a day gets one lossless copy, which long queries read as raw data at any r
   assert.deepEqual(await counts(tenant), [120, 120]);
 });
 
-test("no copy is written beside a member of 0.4.0, and the raw block waits for one", async () => {
+test("an expired raw block goes once it has a copy", async () => {
   const tenant = await tenantWith([0], 3);
   tenant.limits = { ...tenant.limits, compactorRetentionRawMs: DAY_MS };
-  tenant.oldMembers = ["querier q-1"];
-  const compactor = tenant.compactor();
-  await settle(tenant, 2, compactor);
-  assert.deepEqual([await copies(tenant), await rawCount(tenant)], [[], 1]);
-  assert.deepEqual(compactor.status.oldMembers, ["querier q-1"]);
-  tenant.oldMembers = [];
-  await settle(tenant, 2, compactor);
+  await settle(tenant, 4);
   assert.deepEqual([await copies(tenant), await rawCount(tenant)], [["lossless 0-0"], 0]);
   assert.equal(
     planBlocks(await indexOf(tenant), ALL, { resolutionMaxMs: 0 }).lacksRawUntilMs,

@@ -70,12 +70,12 @@ test("a joined frame has the rows of its parts [slow]", async () => {
   );
   const anyPart = fc.array(fc.tuple(fc.nat(9), anyTime, fc.double()), { minLength: 1 });
   await fc.assert(
-    fc.property(fc.array(anyPart, { minLength: 1 }), fc.boolean(), (parts, marks) => {
+    fc.property(fc.array(anyPart, { minLength: 1 }), (parts) => {
       const frames = parts.flatMap((rows) => asJoinable(frameOf(rows)) ?? []);
-      const joined = joinFrames(frames, marks);
+      const joined = joinFrames(frames);
       const header = { seriesCount: parts.flat().length, sampleCount: 0, labelBytes: 0 };
       const later = parts.slice(1).map((_, at) => parts.slice(0, at + 1).flat().length);
-      assert.deepEqual(laterPushesOf(joined, header), marks ? later : []);
+      assert.deepEqual(laterPushesOf(joined, header), later);
       const whole = frameOf(parts.flat());
       assert.deepEqual(decodePushFrame(new Uint8Array(joined)), decodePushFrame(whole));
     }),
@@ -117,19 +117,6 @@ test("each joined frame gets the answer that it gets alone, and the same samples
     { numRuns: 15 },
   );
   assert.equal(reasons.size, 3);
-});
-
-test("first rows are marked only for an ingester that can read them", async () => {
-  const old = { instance: instance("old"), isAlive: true };
-  const flags: (number | undefined)[] = [];
-  const pushFrame = async (_tenant: string, frame: Uint8Array) => (flags.push(frame[7]), STORED);
-  const joiner = new PushJoiner({ clock: new TestClock(), clientFor: () => ({ pushFrame }) });
-  for (const member of [MEMBER, old]) {
-    await Promise.all(
-      [1, 2].map((ms) => joiner.push(member, "t", frameOf([[0, ms, 1]]), "needed")),
-    );
-  }
-  assert.deepEqual(flags, [1, 0]);
 });
 
 test("frames go at the end of their tick when idle, and otherwise with those of all tenants after the response", async () => {

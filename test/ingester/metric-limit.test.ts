@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { INGESTER_CALLS } from "../../src/rpc/calls/ingester.ts";
+import type { PushResponse } from "../../src/rpc/ingester.ts";
 import { decoded, responseOf, sentResponse } from "../rpc/codecs.ts";
 import { type FixtureOptions, IngesterFixture } from "./ingester-fixture.ts";
 
@@ -57,16 +58,28 @@ test("the count survives a restart, and series that leave the head free their pl
   }
 });
 
-test("the refusal travels under a reason that release 0.4.0 knows, and is also read under its own", () => {
-  const refusal = { count: 1, seriesIndex: 0, timestampMs: T0, limit: 2 };
-  const rejected = [{ ...refusal, reason: "max-series-per-metric" as const }];
+test("a refusal is read in the form of release 0.5.0 and in its own", () => {
+  const refusal = { count: 1, seriesIndex: 0, timestampMs: T0 };
   const { pushFrame } = INGESTER_CALLS;
-  const text = sentResponse(pushFrame, {
-    unknownSeries: new Uint32Array(),
-    rejected,
-  }).body.toString();
-  assert.match(text, /"reason":"max-series-per-user"/);
-  assert.deepEqual(decoded(pushFrame, responseOf(text)).rejected, rejected);
-  const plain = Buffer.from(JSON.stringify({ unknownSeries: [], rejected }));
-  assert.deepEqual(decoded(pushFrame, responseOf(plain)).rejected, rejected);
+  const read = (one: object) =>
+    decoded(pushFrame, responseOf(JSON.stringify({ unknownSeries: [], rejected: [one] }))).rejected;
+  const sent = (one: PushResponse["rejected"][number]): unknown => {
+    const response = { unknownSeries: new Uint32Array(), rejected: [one] };
+    return JSON.parse(sentResponse(pushFrame, response).body.toString()).rejected[0];
+  };
+  const ofMetric = { ...refusal, limit: 2, reason: "max-series-per-metric" } as const;
+  assert.deepEqual(sent(ofMetric), ofMetric);
+  assert.deepEqual(read(ofMetric), [ofMetric]);
+  assert.deepEqual(read({ ...ofMetric, reason: "max-series-per-user", perMetric: true }), [
+    ofMetric,
+  ]);
+
+  const full = {
+    ...refusal,
+    reason: "memory-full",
+    memory: { text: "full", isFinal: true },
+  } as const;
+  const previous = { ...full, reason: "ingester-max-series" };
+  assert.deepEqual(sent(full), previous);
+  assert.deepEqual([read(previous), read(full)], [[full], [full]]);
 });

@@ -113,7 +113,7 @@ test("a sender is missed also if its pushes were a small part of joined ones", a
     if (now > 5 && now <= 30)
       await ingester.pushFrame(
         "t",
-        joinFrames([frameOf("b", 200), frameOf("a", 1), frameOf("c", 200)], true),
+        joinFrames([frameOf("b", 200), frameOf("a", 1), frameOf("c", 200)]),
       );
     else for (const sender of now === 5 ? "abc" : "bc") await send(sender, 200);
   });
@@ -127,7 +127,7 @@ test("one of 3,000 senders is missed [slow]", async () => {
     const frames = others.flatMap(
       (sender) => asJoinable(encodePushFrame(seriesBatch(seriesOf(sender, 1), false))) ?? [],
     );
-    if (now > 5) await ingester.pushFrame("t", joinFrames(frames, true));
+    if (now > 5) await ingester.pushFrame("t", joinFrames(frames));
     else
       await ingester.push(
         "t",

@@ -38,7 +38,7 @@ test("formatting", () => {
     ["a offset -min_of(step(), 1s) + 1"],
     ["a offset -(step() - 5) + 1"],
     ["a offset -(1m * 2) @ 5 + 1", "(a @ 5.000 offset -(1m * 2)) + 1"],
-    ["a offset -(1m) * 2", "a offset ((-1m) * 2)"],
+    ["a offset -(1m) * 2", "a offset -1m * 2"],
     ["a offset NaN"],
     ["a offset (1m * 2) @ 5 + 1", "(a @ 5.000 offset (1m * 2)) + 1"],
   ] as const) {

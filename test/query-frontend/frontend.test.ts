@@ -55,17 +55,6 @@ test("the second time nothing is asked, and half of it is at hand when more is w
   assert.equal(await askedSteps(fixture, more), 120);
 });
 
-test("the warning about an offset's arithmetic is cached, and only for the text that has it [slow]", async () => {
-  await using fixture = opened();
-  const warned = { ...QUESTION, query: "1 + m offset -(1m) * 2" };
-  assert.equal((await ask(fixture.querier, warned)).answer?.warnings.length, 1);
-  const plain = { ...QUESTION, query: "1 + m offset -2m" };
-  await askedSteps(fixture, plain);
-  await askedSteps(fixture, warned);
-  assert.equal(await askedSteps(fixture, warned), 0);
-  assert.equal(await askedSteps(fixture, plain), 0);
-});
-
 test("what was said about a query is at its place in another text of it [slow]", async () => {
   await using fixture = opened();
   const texts = ["rate(m[5m])", "# new\nrate(m[5m])", " rate( m[5m] )", "#\n\n  rate(\nm [5m])"];

@@ -165,12 +165,6 @@ test("compactor: what runs, what failed, why, and what to do", async () => {
   assert.doesNotMatch(well, /What to do/);
 });
 
-test("compactor: the members that lossless copies wait for", async () => {
-  assert.doesNotMatch(await page("/compactor/tenants"), /lossless/);
-  const text = await page("/compactor/tenants", { status: { oldMembers: ["querier q-1"] } });
-  assert.match(text, /No lossless copy is written.* upgraded or forgotten: querier q-1\./);
-});
-
 test("compactor: pending deletions, why deletion is paused, and what is not ours", async () => {
   const report = {
     tenant: "team-a",

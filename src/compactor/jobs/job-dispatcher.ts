@@ -62,7 +62,7 @@ export class JobDispatcher {
     }
   }
 
-  get status(): Omit<CompactorStatus, "round" | "deletions" | "oldMembers"> {
+  get status(): Omit<CompactorStatus, "round" | "deletions"> {
     return {
       running: [...this.#running],
       finished: this.#finished,

@@ -112,13 +112,13 @@ export function planDownsampling(
 export function wantsCopy(
   block: BlockMeta,
   successors: Successors,
-  { retention, isLosslessHeld }: DeletionPolicy,
+  { retention }: DeletionPolicy,
   nowMs: number,
 ): boolean {
   const isOver = isResolutionOver(block, retention, nowMs);
   const { raw, fiveMinutes, hour } = RESOLUTIONS_MS;
   // An expired raw block reaches 1 h through a lossless copy, which replaces any outdated one on the way.
-  if (resolutionOf(block) === raw) return !isLosslessHeld && (!isOver(fiveMinutes) || isOver(raw));
+  if (resolutionOf(block) === raw) return !isOver(fiveMinutes) || isOver(raw);
   return isDue(block, successors, isOver) || successors.olderCopies(block, hour).length > 0;
 }
 

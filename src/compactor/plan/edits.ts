@@ -24,8 +24,6 @@ export interface DeletionPolicy {
   readonly retention: Retention;
   /** Deletion is paused for the clock or the settings, so nothing expires. */
   readonly isExpiryPaused?: boolean;
-  /** A member of the cluster cannot read lossless copies: none is written. */
-  readonly isLosslessHeld?: boolean;
 }
 
 export function editsOf(

@@ -13,7 +13,7 @@ import { planCopyMerges, splitOf } from "./copy-merges.ts";
 import { DayCopies, dayCopiesOf } from "./day-copies.ts";
 import { planDownsampling } from "./downsampling.ts";
 import type { DeletionPolicy } from "./edits.ts";
-import { type Job, writesLossless } from "./job.ts";
+import type { Job } from "./job.ts";
 import { type RedundantBlock, redundantBlocks } from "./redundant.ts";
 import { type ExpiredBlock, expiredBlocks } from "./retention.ts";
 import { planRewrites } from "./rewrites.ts";
@@ -113,9 +113,7 @@ export function planTenant(tenant: TenantBlocks, options: PlanOptions, nowMs: nu
     expired: [...plan.expired.filter(isStored), ...whole].map((one) =>
       one.copy === undefined ? one : { ...one, copy: days.holderOf(one.copy) },
     ),
-    jobs: [...ready, ...toSplit.map(splitOf), ...merges].filter(
-      (job) => !(options.isLosslessHeld && writesLossless(job)),
-    ),
+    jobs: [...ready, ...toSplit.map(splitOf), ...merges],
     ofTheFuture: plan.ofTheFuture,
   };
 }

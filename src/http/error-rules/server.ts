@@ -83,7 +83,7 @@ export const SERVER_ERROR_RULES: Readonly<Record<string, ErrorRule>> = {
   "member-too-old": rule(
     500,
     "internal",
-    "At start: a running member has a release older than 0.4.0. [Upgrade through 0.4.0, or stop the cluster](older-releases.md).",
+    "At start: a running member has a release older than 0.5.0. [Upgrade through 0.5.0, or stop the cluster](older-releases.md).",
   ),
   "data-dir-locked": rule(
     500,

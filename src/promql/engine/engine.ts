@@ -163,12 +163,6 @@ function evaluateData(evaluator: Evaluator): ResultData {
   const { plan, labels: table } = evaluator;
   const { expr, grid } = plan;
   const timeMs = grid.startMs;
-  if (plan.greedyOffset !== undefined) {
-    evaluator.annotations.warn(
-      "the arithmetic after offset -(...) is read as part of the offset, unlike in Prometheus 3.14: put the offset or the selector in parentheses",
-      plan.greedyOffset,
-    );
-  }
   switch (valueType(expr)) {
     case "scalar": {
       const values = evaluator.scalar(expr, grid);

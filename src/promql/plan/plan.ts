@@ -13,7 +13,7 @@ import {
   type SelectorUse,
   separateReads,
 } from "./reads.ts";
-import { greedyOffset, resolved, usesBounds } from "./resolve.ts";
+import { resolved, usesBounds } from "./resolve.ts";
 import { selectorUses } from "./selector-uses.ts";
 import { type QueryPart, shardableParts } from "./shardable.ts";
 import { type SharedExpr, sharedExprs } from "./shared.ts";
@@ -57,8 +57,6 @@ export interface QueryPlan {
   readonly isInstant: boolean;
   /** `@ start()` or `@ end()` stands in it: the same steps of a query with other bounds answer something else. */
   readonly usesBounds: boolean;
-  /** To be warned of. */
-  readonly greedyOffset: Expr | undefined;
   readonly grid: Grid;
   /** What has to be read from the storage before the evaluation. */
   readonly selectors: readonly SelectorPlan[];
@@ -96,7 +94,6 @@ export function planQuery(query: Expr, options: QueryOptions, passes = ALL_PASSE
     options,
     isInstant,
     usesBounds: usesBounds(query),
-    greedyOffset: greedyOffset(query),
     grid,
     ...reads,
     shared,

@@ -91,13 +91,6 @@ export function usesBounds(expr: Expr): boolean {
   return (at !== undefined && at.kind !== "time") || inputsOf(expr).some(usesBounds);
 }
 
-/** The first selector or subquery with an offset that Prometheus 3.14 would end earlier. */
-export function greedyOffset(expr: Expr): Expr | undefined {
-  const node = expr.kind === "matrix-selector" ? expr.selector : expr;
-  if ("offsetExpr" in node && node.offsetExpr?.isGreedy === true) return expr;
-  return inputsOf(expr).map(greedyOffset).find(Boolean);
-}
-
 /** `info(v)` is `info(v, target_info)`, and labels without a metric are those of target_info too. */
 function withInfoSelector(call: Call): Call {
   const [input, written] = call.args;

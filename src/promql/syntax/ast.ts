@@ -62,8 +62,6 @@ export interface DurationExpr extends Spanned {
   /** Absent in `step()` and `range()`. */
   readonly right: DurationExpr | NumberLiteral | undefined;
   readonly inParens: boolean;
-  /** Of an offset that Prometheus 3.14 would end earlier: `offset -(1m) * 2`. */
-  readonly isGreedy?: boolean;
 }
 
 export interface SelectorMatcher {

@@ -5,7 +5,6 @@ import {
   DURATION_SECONDS_MAX,
   type DurationNode,
   durationMs,
-  hasFunction,
 } from "./duration-expr.ts";
 import { readDuration, readNumber } from "./number-literal.ts";
 import { levelOf, POWER_LEVEL, SIGN_LEVEL } from "./precedence.ts";
@@ -25,14 +24,9 @@ export function readLiteral(tokens: TokenStream): NumberLiteral {
 /** Durations in brackets and of offsets: literals and expressions. */
 export class DurationParser {
   readonly #tokens: TokenStream;
-  readonly #isGreedy: boolean;
   #problem: string | undefined;
-  /** An operator after `offset -(…)` was read as part of the offset. */
-  isAmbiguous = false;
 
-  /** `isGreedy`: the `* 2` of `offset -(1m) * 2` is part of the offset, as in Prometheus 3.5. */
-  constructor(tokens: TokenStream, isGreedy: boolean) {
-    this.#isGreedy = isGreedy;
+  constructor(tokens: TokenStream) {
     this.#tokens = tokens;
   }
 
@@ -66,15 +60,7 @@ export class DurationParser {
     if (next !== "(") {
       return this.#duration(0, signed(type, this.#duration(SIGN_LEVEL + 1), from));
     }
-    const first = this.#operand();
-    const following = this.#tokens.peek().type;
-    if (!this.#isGreedy || !isDurationOperator(following) || hasFunction(first)) {
-      return signed(type, first, from);
-    }
-    this.isAmbiguous = true;
-    const offset = this.#duration(0, signed(type, this.#duration(SIGN_LEVEL + 1, first), from));
-    if (hasFunction(offset)) this.#tokens.fail(from, "release 0.2.0 has no functions in offsets");
-    return offset.kind === "duration" ? { ...offset, isGreedy: true } : offset;
+    return signed(type, this.#operand(), from);
   }
 
   #inRange(literal: NumberLiteral): NumberLiteral {

@@ -52,18 +52,8 @@ export function parseExpr(input: string, options: ParseOptions = DEFAULT_PARSE_O
   return tree;
 }
 
-/** `m offset -(1m) * 2` doubles the offset in release 0.2.0, and the value in Prometheus 3.14. The former holds wherever it is valid. */
 function parse(input: string, options: ParseOptions): Expr {
-  const greedy = new Parser(input, options, true);
-  try {
-    return checked(greedy, input);
-  } catch (error) {
-    if (!greedy.hasAmbiguousOffset) throw error;
-    return checked(new Parser(input, options), input);
-  }
-}
-
-function checked(parser: Parser, input: string): Expr {
+  const parser = new Parser(input, options);
   const expr = parser.query();
   refuseDeepTree(expr, input);
   checkTypes(expr, input);
@@ -101,14 +91,10 @@ class Parser {
   readonly #tokens: TokenStream;
   readonly #durations: DurationParser;
 
-  constructor(input: string, options: ParseOptions, hasGreedyOffsets = false) {
+  constructor(input: string, options: ParseOptions) {
     this.#options = options;
     this.#tokens = new TokenStream(input);
-    this.#durations = new DurationParser(this.#tokens, hasGreedyOffsets);
-  }
-
-  get hasAmbiguousOffset(): boolean {
-    return this.#durations.isAmbiguous;
+    this.#durations = new DurationParser(this.#tokens);
   }
 
   query(): Expr {

@@ -131,8 +131,6 @@ export function entryKeys(
     promql: "3.14",
     // With leading spaces or comments, AnnotationPositions counts one more position.
     isIndented: plan.expr.from > 0,
-    // The printed query does not show what this warning is about.
-    hasGreedyOffset: plan.greedyOffset !== undefined,
     stepMs,
     offsetMs: startMs % stepMs,
     lookbackMs: options.lookbackMs,

@@ -7,7 +7,6 @@ import type { Watch } from "../../gossip/kv/watchers.ts";
 import { answerFor } from "../../http/errors.ts";
 import type { LimitsSource } from "../../model/limits.ts";
 import { GUEST_PLACES } from "../../query/queue.ts";
-import { type Capability, hasCapability } from "../../replication/capabilities.ts";
 import { stateOf } from "../../replication/state.ts";
 import { type Member, type RingView, takesWrites } from "../../ring/ring-view.ts";
 import type { RingWatch } from "../../ring/ring-watch.ts";
@@ -107,16 +106,15 @@ export class QuerierPool {
     return slotsOf(this.#active.members);
   }
 
-  /** Calls the least loaded querier, and retries on another unless the request is at fault. Those that lack `needed` are left out. */
+  /** Calls the least loaded querier, and retries on another unless the request is at fault. */
   async call<Result>(
     tenant: string,
     signal: AbortSignal,
     request: QuerierRequest<Result>,
-    needed?: Capability,
   ): Promise<{ readonly result: Result; readonly retries: number }> {
     const tried = new Set<Querier>();
     for (let retries = 0; ; retries++) {
-      const { querier, member } = this.#choose(tenant, tried, needed);
+      const { querier, member } = this.#choose(tenant, tried);
       tried.add(querier);
       querier.calls++;
       try {
@@ -134,15 +132,9 @@ export class QuerierPool {
     }
   }
 
-  #choose(tenant: string, tried: ReadonlySet<Querier>, needed: Capability | undefined): Choice {
-    const shard = this.#shard(tenant);
-    const able = needed === undefined ? shard : shard.filter((one) => hasCapability(one, needed));
-    if (able.length === 0 && shard.length > 0) {
-      const message = `no querier has the capability "${needed}" that this request needs: upgrade the queriers`;
-      throw new OpError("no-querier", message);
-    }
+  #choose(tenant: string, tried: ReadonlySet<Querier>): Choice {
     let best: Choice | undefined;
-    for (const member of able) {
+    for (const member of this.#shard(tenant)) {
       const querier = this.#queriers.get(member.instance.id);
       if (querier === undefined) continue;
       const load = querier.calls / slotsOf([member]);

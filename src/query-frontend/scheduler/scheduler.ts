@@ -7,7 +7,6 @@
  */
 
 import type { Clock } from "../../base/clock.ts";
-import type { LabelPolicy } from "../../model/label-policy.ts";
 import type { LimitsSource } from "../../model/limits.ts";
 import type { QuerierOptions } from "../../query/options.ts";
 import { planRequest } from "../../query/planned-query.ts";
@@ -61,7 +60,7 @@ export class Scheduler implements QueryService, RemoteReadService {
       isAdmitted,
       isOneCall: true,
     };
-    return this.#schedule(queued, request.policy, (querier, signal) =>
+    return this.#schedule(queued, (querier, signal) =>
       querier.query(tenant, request, signal, stats),
     );
   }
@@ -79,16 +78,14 @@ export class Scheduler implements QueryService, RemoteReadService {
     signal: AbortSignal,
     stats: QueryStats,
   ): Promise<ReadResult> {
-    return this.#schedule({ tenant, signal, stats }, request.policy, (querier, signal) =>
+    return this.#schedule({ tenant, signal, stats }, (querier, signal) =>
       querier.read(tenant, request, signal, stats),
     );
   }
 
   labelNames(tenant: string, query: LabelsQuery, signal: AbortSignal): Promise<ListResult<string>> {
-    return this.#schedule(
-      { tenant, signal, stats: newQueryStats() },
-      query.policy,
-      (querier, signal) => querier.labelNames(tenant, query, signal),
+    return this.#schedule({ tenant, signal, stats: newQueryStats() }, (querier, signal) =>
+      querier.labelNames(tenant, query, signal),
     );
   }
 
@@ -98,33 +95,23 @@ export class Scheduler implements QueryService, RemoteReadService {
     query: LabelsQuery,
     signal: AbortSignal,
   ): Promise<ListResult<string>> {
-    return this.#schedule(
-      { tenant, signal, stats: newQueryStats() },
-      query.policy,
-      (querier, signal) => querier.labelValues(tenant, name, query, signal),
+    return this.#schedule({ tenant, signal, stats: newQueryStats() }, (querier, signal) =>
+      querier.labelValues(tenant, name, query, signal),
     );
   }
 
   series(tenant: string, query: LabelsQuery, signal: AbortSignal): Promise<SeriesResult> {
-    return this.#schedule(
-      { tenant, signal, stats: newQueryStats() },
-      query.policy,
-      (querier, signal) => querier.series(tenant, query, signal),
+    return this.#schedule({ tenant, signal, stats: newQueryStats() }, (querier, signal) =>
+      querier.series(tenant, query, signal),
     );
   }
 
-  async #schedule<Result>(
-    queued: QueuedRequest,
-    policy: LabelPolicy | undefined,
-    request: QuerierRequest<Result>,
-  ): Promise<Result> {
+  async #schedule<Result>(queued: QueuedRequest, request: QuerierRequest<Result>): Promise<Result> {
     const { pool, queue, metrics } = this.#deps;
     // Fail at once instead of queueing.
     if (pool.size === 0) throw noQuerier();
     return await queue.run(queued, async ({ signal }) => {
-      // An older querier would ignore the policy, and return every series.
-      const needed = policy && "policy";
-      const { result, retries } = await pool.call(queued.tenant, signal, request, needed);
+      const { result, retries } = await pool.call(queued.tenant, signal, request);
       metrics.retries.observe(retries);
       return result;
     });

@@ -18,7 +18,6 @@ import {
 } from "../../rpc/ingester.ts";
 import { asJoinable, type JoinableFrame, joinFrames } from "../../wire/joined-frame.ts";
 import { isRuleResultFrame } from "../../wire/push-frame.ts";
-import { hasCapability } from "../capabilities.ts";
 
 /**
  * How long a frame may wait for others:
@@ -195,7 +194,7 @@ export class PushJoiner {
 
   #sendJoined(lane: Lane, tenant: string, waiting: readonly Waiting[]): void {
     const frames = waiting.map(({ frame }) => frame);
-    this.#call(lane, tenant, joinFrames(frames, hasCapability(lane.member, "first-rows"))).then(
+    this.#call(lane, tenant, joinFrames(frames)).then(
       (response) => {
         if (response.rejected.length > 0) this.#keepApart(tenant);
         shareOut(response, waiting);

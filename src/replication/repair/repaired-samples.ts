@@ -67,7 +67,7 @@ export class RepairedSampleStore {
   }
 
   async readDeletions(tenant: string): Promise<DeletionsBefore> {
-    const { bucket, local } = this.#deps;
+    const { bucket } = this.#deps;
     const history = await readDeletionHistory(bucket, tenant).catch((cause: unknown) => {
       if (!(cause instanceof OpError && cause.code === "object-storage-unavailable")) throw cause;
       throw new OpError(
@@ -76,11 +76,8 @@ export class RepairedSampleStore {
       );
     });
     const pending = history.filter(({ inForceUntilMs }) => inForceUntilMs === Infinity);
-    // Release 0.4.0 drops `isFinal` when it changes the list.
-    const isApplied = (id: string): boolean =>
-      local.shipping?.deletions.hasApplied(tenant, id) === true;
     return {
-      final: pending.filter(({ id, isFinal }) => isFinal || isApplied(id)),
+      final: pending.filter(({ isFinal }) => isFinal),
       finishedIds: history.slice(pending.length).map(({ id }) => id),
     };
   }

@@ -35,6 +35,7 @@ const pushResponse = z.object({
         "max-series-per-user",
         "max-series-per-metric",
         "ingester-max-series",
+        "memory-full",
       ]),
       count,
       histograms: count.optional(),
@@ -42,6 +43,7 @@ const pushResponse = z.object({
       timestampMs: z.number(),
       limit: z.number().optional(),
       rows: z.array(z.tuple([count, count, count, z.number()])).optional(),
+      // Release 0.5.0 sends max-series-per-metric as max-series-per-user with this field.
       perMetric: z.boolean().optional(),
       memory: z.object({ text: z.string(), isFinal: z.boolean() }).optional(),
     }),
@@ -182,12 +184,10 @@ export const INGESTER_CALLS: Calls<IngesterClient> = {
 function encodePushResponse({ unknownSeries, rejected }: PushResponse): string {
   return JSON.stringify({
     unknownSeries: [...unknownSeries],
-    // A distributor of release 0.4.0 knows these reasons only in this form.
-    rejected: rejected.map((one) => {
-      if (one.reason === "memory-full") return { ...one, reason: "ingester-max-series" };
-      if (one.reason !== "max-series-per-metric") return one;
-      return { ...one, reason: "max-series-per-user", perMetric: true };
-    }),
+    // A distributor of release 0.5.0 refuses the reason memory-full, and recognises it by the field `memory`.
+    rejected: rejected.map((one) =>
+      one.reason === "memory-full" ? { ...one, reason: "ingester-max-series" } : one,
+    ),
   });
 }
 

@@ -293,8 +293,7 @@ export const QUERIER_CALLS: Calls<RemoteQuerier> = {
 /** A line of JSON, then the partial results of `given`, whose sizes are in the JSON. */
 function encodeQueryRequest(request: QueryRequest): Uint8Array {
   const { given } = request;
-  // Without this field, a querier of release 0.4.0 refuses range results with native histograms.
-  const json = { ...only(queryFields, request), readsHistograms: true };
+  const json = only(queryFields, request);
   if (given === undefined) return Buffer.from(JSON.stringify(json));
   const sizes = given.map(({ length }) => length);
   return Buffer.concat([Buffer.from(`${JSON.stringify({ ...json, given: sizes })}\n`), ...given]);

@@ -59,9 +59,6 @@ const progressResponse = z
     })),
   );
 
-/** Release 0.4.0 requires these fields, but does not use them. */
-const UNUSED_PROGRESS = { missedMs: 0, pauseMs: 0, isStuck: false, isDelayed: false };
-
 const syncRequest = z.object({
   changed: z.object({ namespace: z.string(), name: z.string().optional() }).optional(),
 });
@@ -110,12 +107,7 @@ export const RULER_CALLS: Calls<RulerClient> = {
     response: jsonResponse<readonly GroupProgress[]>(progressResponse, (groups) =>
       groups.map(({ id, ruleNames, owedMs, gap }) => ({
         id,
-        rules: ruleNames.map((name) => ({
-          ...UNUSED_PROGRESS,
-          name,
-          owedMs,
-          missed: gap && [gap],
-        })),
+        rules: ruleNames.map((name) => ({ name, owedMs, missed: gap && [gap] })),
       })),
     ),
   },

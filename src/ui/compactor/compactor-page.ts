@@ -1,5 +1,4 @@
 /** What a compactor does now, what it has done, and what went wrong. */
-import { namesText } from "../../replication/state.ts";
 import { rangeText } from "../blocks/block-texts.ts";
 import type { TenantSummary } from "../blocks/blocks-source.ts";
 import { plannedJobsPath } from "../blocks/paths.ts";
@@ -39,7 +38,6 @@ export function compactorJson({ tenants, status, nowMs }: CompactorPageData): ob
     round_ended: rfc3339(round.endedAtMs ?? 0),
     last_success: rfc3339(lastSuccessMs ?? 0),
     deletions: deletionsJson(status.deletions),
-    ...(status.oldMembers?.length && { copies_wait_for: status.oldMembers }),
     running: running.map(({ tenant, job, beganAtMs }) => ({
       tenant,
       key: job.key,
@@ -69,17 +67,11 @@ export function compactorPage(data: CompactorPageData, parameters: URLSearchPara
   return html`<h1>Compactor</h1>
 <p class="soft" data-key="purpose">Merges small blocks into large ones, deduplicates replicas, downsamples, and deletes expired data.</p>
 ${verdictCard(combined(roundVerdict(status, nowMs), pausedVerdict(status.deletions)))}
-${oldMembersNote(status)}
 ${runningTable(status, nowMs, hrefOf)}
 ${waitingTable(status, nowMs, hrefOf)}
 ${deletionsSections(status.deletions, nowMs, hrefOf)}
 ${bucketTenantsTable(tenants, { parameters, hrefOf, columns: tenantColumns(status) })}
 ${finishedTable(status, nowMs, hrefOf)}`;
-}
-
-function oldMembersNote({ oldMembers = [] }: CompactorView): Html | undefined {
-  if (oldMembers.length === 0) return undefined;
-  return html`<p data-key="old-members">No lossless copy is written, and raw blocks that need one do not expire, until these members of release 0.4.0 are upgraded or forgotten: ${namesText(oldMembers)}.</p>`;
 }
 
 function combined(round: Verdict, paused: Verdict | undefined): Verdict {

@@ -22,8 +22,6 @@ export interface CompactorView {
   readonly waiting: readonly WaitingJobView[];
   /** As of each tenant's last cleanup by this compactor. */
   readonly deletions: readonly TenantDeletionsView[];
-  /** Members that cannot read lossless copies. */
-  readonly oldMembers?: readonly string[];
 }
 
 export interface TenantDeletionsView {

@@ -3,7 +3,6 @@ import { test } from "node:test";
 import * as fc from "fast-check";
 import { OpError } from "../../../src/base/errors.ts";
 import { newQueryStats } from "../../../src/query/stats.ts";
-import { OWN_CAPABILITIES } from "../../../src/replication/capabilities.ts";
 import { settle } from "../../testkit/test-clock.ts";
 import { FakeQueriers, type HeldQuery, querier, question } from "./querier-fixture.ts";
 
@@ -197,13 +196,4 @@ test("a tenant has as many queriers as its limit says, and one at most changes w
       },
     ),
   );
-});
-
-test("a request that needs a capability goes only to queriers that have it", async () => {
-  const queriers = started(["a", "b"]);
-  const call = () =>
-    queriers.pool.call("t", CLIENT, async (_client, _signal, { id }) => id, "policy");
-  await assert.rejects(call(), { code: "no-querier", message: /upgrade the queriers/ });
-  queriers.setRing([querier("a"), querier("b", { metadata: OWN_CAPABILITIES })]);
-  assert.deepEqual([(await call()).result, (await call()).result], ["b", "b"]);
 });

@@ -1,8 +1,6 @@
-import { OpError } from "../../../base/errors.ts";
 import { perform } from "../../../base/work.ts";
 import type { KnownDeletions } from "../../../blocks/deletions/known-deletions.ts";
 import type { TenantStatistics, WithWarnings } from "../../../query/tenant-statistics.ts";
-import { hasCapability } from "../../../replication/capabilities.ts";
 import type { Member } from "../../../ring/ring-view.ts";
 import type { IngesterClient } from "../../../rpc/ingester.ts";
 import {
@@ -58,10 +56,6 @@ export class RingStatistics implements TenantStatistics {
     const { results, copies, warnings } = await queryAllIngesters(
       this.#ring,
       async (member, signal) => {
-        if (request.policy !== undefined && !hasCapability(member, "policy")) {
-          const message = `ingester ${member.instance.id} cannot apply a label policy until it is upgraded`;
-          throw new OpError("unavailable", message);
-        }
         const own = { ...request, deleted, signal };
         return await this.#clientFor(member).labelStatistics(tenant, own);
       },
