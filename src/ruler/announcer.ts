@@ -1,15 +1,15 @@
 /** Sends a group's alerts, and repeats the firing ones so that they do not expire in Alertmanager during a wait or a slow query. */
 import { pushAll } from "../base/arrays.ts";
-import type { Clock, Timer } from "../base/clock.ts";
+import type { Timer } from "../base/clock.ts";
 import type { GroupEvaluator } from "./eval/group-evaluator.ts";
 import { pacer } from "./eval/pace.ts";
 import type { Notification, Notifier } from "./notify/types.ts";
 import { Outbox, type OutboxOptions } from "./outbox.ts";
 import type { PauseWatch } from "./pause-watch.ts";
+import { type StaleDependencies, staleWarning } from "./stale-warning.ts";
 
-interface Dependencies {
+interface Dependencies extends StaleDependencies {
   readonly notifier: Pick<Notifier, "send">;
-  readonly clock: Clock;
   readonly pauses: PauseWatch;
   /** If this ruler is cut off, another may have stored newer alerts. Takes those, and returns whether there were any. */
   readonly takeNewerAlerts: () => Promise<boolean>;
@@ -21,6 +21,8 @@ const REPEAT_DELAY_MS = 5_000;
 const SLICE_ALERTS = 256;
 
 export class Announcer {
+  /** What every alert says besides its own annotations, as of the last `checkSamples`. */
+  warning: string | undefined;
   readonly #group: Pick<GroupEvaluator, "plan" | "rules">;
   readonly #deps: Dependencies;
   readonly #outbox: Outbox;
@@ -45,9 +47,13 @@ export class Announcer {
     this.#outbox.update();
   }
 
+  async checkSamples(): Promise<void> {
+    this.warning = await staleWarning(this.#group, this.#deps);
+  }
+
   notify(kind: "all" | "firing" = "all"): void {
     if (this.#isStopped) return;
-    const due = this.#outbox.takeDue(this.#deps.clock.nowMs(), kind);
+    const due = this.#outbox.takeDue(this.#deps.clock.nowMs(), kind, this.warning);
     if (this.#due !== undefined) pushAll(this.#due.alerts, due);
     else if (due.length > 0) void this.#send(due);
     this.repeatAfter(this.#outbox.periodMs + REPEAT_DELAY_MS);

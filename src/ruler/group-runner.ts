@@ -134,9 +134,10 @@ export class GroupRunner {
     return this.#plan;
   }
 
-  /** The rules with the alerts that are being sent. */
-  get shown(): Pick<GroupEvaluator, "plan" | "rules"> {
-    return this.#provisional;
+  /** The rules with the alerts that are being sent, and the warning that these carry. */
+  get shown(): Pick<GroupEvaluator, "plan" | "rules"> & Pick<Announcer, "warning"> {
+    const { plan, rules } = this.#provisional;
+    return { plan, rules, warning: this.#announcer.warning };
   }
 
   /** False until the runner has the alerts of the last owner. */
@@ -246,6 +247,7 @@ export class GroupRunner {
     if (timeMs > clock.nowMs()) return await this.#idle(cursorMs, timeMs);
     this.wait = await this.#waitForStorage(timeMs);
     if (this.wait === undefined && (await this.#isReady(timeMs))) await this.#evaluate(timeMs);
+    else await this.#announcer.checkSamples();
   }
 
   #checkPause(): void {
@@ -350,6 +352,7 @@ export class GroupRunner {
     if (!this.#state.hasAlertingRules) return;
     const { signal } = this.#stopped;
     if (!(await this.#provisional.advance(this.#cursorMs ?? 0, failedAtMs, signal))) return;
+    await this.#announcer.checkSamples();
     const isOvertaken = await this.#takeNewerAlerts();
     this.#checkPause();
     this.#announcer.update();
@@ -453,6 +456,7 @@ export class GroupRunner {
   async #publish(cursorMs: number): Promise<void> {
     this.#provisional.settle(cursorMs);
     await this.#state.save(cursorMs, this.#stopped.signal);
+    await this.#announcer.checkSamples();
     this.#checkPause();
     if (this.#isOutdated || !this.#state.hasAlertingRules) return;
     this.#announcer.update();

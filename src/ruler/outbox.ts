@@ -6,6 +6,7 @@ import type { GroupEvaluator } from "./eval/group-evaluator.ts";
 import type { RuleState } from "./eval/rule-state.ts";
 import type { Notification } from "./notify/types.ts";
 import { evaluationTimeMs, type GroupPlan } from "./plan.ts";
+import { STALE_ANNOTATION } from "./stale-warning.ts";
 import { CLOCK_AHEAD_MS_MAX, type StoredAlert } from "./store/state-format.ts";
 
 export interface OutboxOptions {
@@ -19,7 +20,7 @@ interface Entry {
   readonly alert: StoredAlert;
   readonly state: RuleState;
   readonly resultMs: number;
-  sent: { readonly timeMs: number; readonly periodMs: number } | undefined;
+  sent: { readonly timeMs: number; readonly periodMs: number; readonly warns: boolean } | undefined;
 }
 
 /** How long a resolved alert is sent again. */
@@ -70,7 +71,7 @@ export class Outbox {
   }
 
   /** Returns the alerts that have changed or whose resend delay has passed, and marks them as sent. */
-  takeDue(nowMs: number, kind: "all" | "firing"): Notification[] {
+  takeDue(nowMs: number, kind: "all" | "firing", warning?: string): Notification[] {
     if (this.#entries.size === 0) return [];
     const { plan, rules } = this.#group;
     const { resendDelayMs, linkTo } = this.#options;
@@ -81,19 +82,24 @@ export class Outbox {
     const bounded = (ms: number): number => (ms > nowMs + CLOCK_AHEAD_MS_MAX ? nowMs : ms);
     const links = new Map<RuleState, string>();
     const running = new Set(rules);
+    const warns = warning !== undefined;
     const due: Notification[] = [];
     for (const entry of this.#entries.values()) {
       const { alert, state, resultMs, sent } = entry;
-      const { labels, annotations, firedAtMs = 0, resolvedAtMs } = alert;
+      const { labels, firedAtMs = 0, resolvedAtMs } = alert;
       if (kind === "firing" && resolvedAtMs !== undefined) continue;
       if (!running.has(state) || timeMs - resultMs > alertsLastMs(plan, this.#options)) continue;
       if (sent !== undefined) {
         if (nowMs - (resolvedAtMs ?? nowMs) > RESOLVED_KEPT_MS) continue;
         // Resend early if the clock was set back or the interval has grown.
         const isFresh = sent.timeMs <= timeMs && sent.periodMs >= periodMs;
-        if (isFresh && timeMs <= sent.timeMs + resendDelayMs) continue;
+        const saysSame = sent.warns === warns || resolvedAtMs !== undefined;
+        if (isFresh && saysSame && timeMs <= sent.timeMs + resendDelayMs) continue;
       }
-      entry.sent = { timeMs, periodMs };
+      entry.sent = { timeMs, periodMs, warns };
+      const annotations = warns
+        ? [{ name: STALE_ANNOTATION, value: warning }].concat(alert.annotations)
+        : alert.annotations;
       const generatorUrl = links.get(state) ?? linkTo(plan, state.rule.expr);
       links.set(state, generatorUrl);
       // Alertmanager takes an end in the future for firing, and rejects a start after the end.

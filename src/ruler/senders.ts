@@ -46,10 +46,10 @@ export class Senders {
     const dueMs = isHeld ? sampleMs : Math.min(sampleMs, timeMs - DEFAULT_RULE_OFFSET_MS);
     return all.some((progress) => {
       if (progress === undefined) return false;
-      const { sentMs, idleMs, pauseMs, backlogMs = Infinity, owedMs = Infinity } = progress;
+      const { sentMs, pauseMs, backlogMs = Infinity, owedMs = Infinity } = progress;
       const isGivenUp = nowMs - plan.offsetMs - sentMs >= this.#graceMs + pauseMs;
       if (pauseMs > this.#graceMs || isGivenUp) return false;
-      const isSilent = sentMs < dueMs && idleMs > SILENT_PAUSES * pauseMs;
+      const isSilent = sentMs < dueMs && this.areSilent(progress);
       return isSilent || sentMs + pauseMs <= dueMs || backlogMs < dueMs || owedMs <= dueMs;
     });
   }
@@ -60,13 +60,17 @@ export class Senders {
     return all.includes(undefined) ? undefined : minOf(all.map((one) => one?.sentMs ?? Infinity));
   }
 
+  /** Reports whether the next samples are overdue. Senders that pause for longer than the grace period are never expected. */
+  areSilent({ idleMs, pauseMs }: SenderProgress): boolean {
+    return pauseMs <= this.#graceMs && idleMs > SILENT_PAUSES * pauseMs;
+  }
+
+  progressOf(tenant: string): Promise<SenderProgress | undefined> {
+    return this.#calls.getOrInsertComputed(tenant, () => this.#ask(tenant));
+  }
+
   #of(plan: GroupPlan): Promise<(SenderProgress | undefined)[]> {
-    const shared = (tenant: string): Promise<SenderProgress | undefined> => {
-      const call = this.#calls.get(tenant) ?? this.#ask(tenant);
-      this.#calls.set(tenant, call);
-      return call;
-    };
-    return Promise.all(tenantsReadBy(plan).map(shared));
+    return Promise.all(tenantsReadBy(plan).map((tenant) => this.progressOf(tenant)));
   }
 
   /** An ingester has only some of the series, or may have been away, so the most advanced answer counts. */

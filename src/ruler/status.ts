@@ -13,6 +13,7 @@ import type { RuleState } from "./eval/rule-state.ts";
 import type { GroupCounts } from "./metrics.ts";
 import type { GroupPlan } from "./plan.ts";
 import type { Rule } from "./rules/types.ts";
+import { STALE_ANNOTATION } from "./stale-warning.ts";
 import type { GroupName } from "./store/source.ts";
 import type { StoredAlert } from "./store/state-format.ts";
 
@@ -27,9 +28,15 @@ function admits(names: readonly string[], name: string): boolean {
   return names.length === 0 || names.includes(name);
 }
 
+interface Runner {
+  readonly counts: GroupCounts;
+  readonly wait: string | undefined;
+  readonly shown: { readonly warning: string | undefined };
+}
+
 export function* groupStatus(
   { plan, rules }: Pick<GroupEvaluator, "plan" | "rules">,
-  runner: { readonly counts: GroupCounts; readonly wait: string | undefined } | undefined,
+  runner: Runner | undefined,
   filter: RuleFilter,
 ): Work<GroupStatus> {
   const { namespace, name, group } = plan.stored;
@@ -38,7 +45,7 @@ export function* groupStatus(
   for (const state of rules) {
     const { kind, name: ruleName } = state.rule;
     if ((filter.type !== "" && filter.type !== kind) || !admits(filter.rules, ruleName)) continue;
-    statuses.push(yield* ruleStatus(state, plan, filter, runner?.wait));
+    statuses.push(yield* ruleStatus(state, plan, filter, runner));
     yield;
   }
   return {
@@ -58,9 +65,9 @@ function* ruleStatus(
   { rule, last, alerts }: RuleState,
   plan: GroupPlan,
   filter: RuleFilter,
-  wait: string | undefined,
+  runner: Runner | undefined,
 ): Work<RuleStatus> {
-  const warnings = (last?.warnings ?? []).concat(wait ?? []);
+  const warnings = (last?.warnings ?? []).concat(runner?.wait ?? []);
   const { text, hasSelector } = queryOf(rule, plan);
   const common = {
     name: rule.name,
@@ -83,27 +90,36 @@ function* ruleStatus(
     duration: rule.forMs / 1000,
     keepFiringFor: rule.keepFiringForMs / 1000,
     annotations: recordOfLabels(rule.annotations),
-    alerts: filter.excludeAlerts ? [] : yield* alertStatuses(active),
+    alerts: filter.excludeAlerts ? [] : yield* alertStatuses(active, runner?.shown.warning),
     type: "alerting",
   };
 }
 
 /** Requests share these, even while they are made, so their number does not multiply the memory. */
-const listed = new WeakMap<Alerts["active"], { rest: Iterator<StoredAlert>; all: AlertStatus[] }>();
+const listed = new WeakMap<
+  Alerts["active"],
+  { rest: Iterator<StoredAlert>; all: AlertStatus[]; warning: string | undefined }
+>();
 
-function* alertStatuses(active: Alerts["active"]): Work<readonly AlertStatus[]> {
-  const list = listed.get(active) ?? { rest: active.values(), all: [] };
+function* alertStatuses(
+  active: Alerts["active"],
+  warning: string | undefined,
+): Work<readonly AlertStatus[]> {
+  let list = listed.get(active);
+  if (list === undefined || list.warning !== warning)
+    list = { rest: active.values(), all: [], warning };
   listed.set(active, list);
   for (let next = list.rest.next(); next.done !== true; next = list.rest.next())
-    if (list.all.push(alertStatus(next.value)) % ITEMS_PER_STEP === 0) yield;
+    if (list.all.push(alertStatus(next.value, warning)) % ITEMS_PER_STEP === 0) yield;
   return list.all;
 }
 
-function alertStatus(alert: StoredAlert): AlertStatus {
+function alertStatus(alert: StoredAlert, warning: string | undefined): AlertStatus {
   const { keepFiringSinceMs } = alert;
+  const own = recordOfLabels(alert.annotations);
   return {
     labels: recordOfLabels(alert.labels),
-    annotations: recordOfLabels(alert.annotations),
+    annotations: warning === undefined ? own : { [STALE_ANNOTATION]: warning, ...own },
     state: alert.firedAtMs === undefined ? "pending" : "firing",
     activeAt: timeOrNever(alert.activeAtMs),
     ...(keepFiringSinceMs !== undefined && { keepFiringSince: timeOrNever(keepFiringSinceMs) }),
