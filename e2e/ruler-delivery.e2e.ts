@@ -60,21 +60,20 @@ test("the documented rules report a silent sender while its targets' alerts last
   const read = (path: string) => readFileSync(join(import.meta.dirname, "..", path), "utf8");
   const readme = parse(/<<'EOF'\n(.*?)^EOF/ms.exec(read("README.md"))?.[1] ?? "") as object;
   const [command] = blocksOf("rules/alerting.md", "When a sender goes silent");
-  const [several = ""] = blocksOf("rules/alerting.md", "When a sender goes silent", "yaml");
   await using folder = await temporaryFolder("delivery");
   await using alertmanager = await startAlertmanager(folder.path);
   await using muninn = await Muninn.start({
     dataDirectory: join(folder.path, "data"),
     flags: [...QUICK, `-ruler.alertmanager-url=${alertmanager.url}`],
   });
-  // The dead senders stopped two minutes ago.
-  await muninn.deliver("dead", [up(0, {}, 120_000)]);
+  // The dead senders stopped 220 seconds ago.
+  await muninn.deliver("dead", [up(0, {}, 220_000)]);
   await muninn.deliver("alive", [up(1)]);
-  await muninn.deliver("several", [up(1, { cluster: "eu" }, 120_000), up(1, { cluster: "us" })]);
+  await muninn.deliver("several", [up(1, { cluster: "eu" }, 220_000), up(1, { cluster: "us" })]);
   await putGroup(muninn, "alive", readme);
   await putGroup(muninn, "dead", readme);
-  await putGroup(muninn, "several", { name: "g", rules: parse(several) as object[] });
-  await muninn.deliver("team-a", [up(1, {}, 120_000)]);
+  await putGroup(muninn, "several", readme);
+  await muninn.deliver("team-a", [up(1, {}, 220_000)]);
   await runBlock(command, { replace: { "http://localhost:8080": muninn.url } });
   const silent = await pollUntil("three silent senders", 110_000, async () => {
     const all = (await alertmanager.firing()).filter((one) => one["alertname"] === "SenderSilent");

@@ -1,6 +1,9 @@
 /** Alerts while nothing can be written, as on a full disk. */
 import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
 import { test } from "node:test";
+import { parse } from "yaml";
 import { labelValue } from "../../src/model/labels.ts";
 import { during, push } from "../app/app-fixture.ts";
 import { MemoryFileSystem } from "../testkit/memory-file-system.ts";
@@ -9,7 +12,7 @@ import { everyTen, sample, secondOf, UNAVAILABLE, World } from "./fixture.ts";
 import { start } from "./whole-app.ts";
 
 const ONE = [sample({})];
-const README = [
+const RULES = [
   { alert: "TargetDown", expr: "up == 0", for: "5m" },
   { alert: "SenderSilent", expr: "absent_over_time(up[2m])", for: "1m" },
   { alert: "Watchdog", expr: "vector(1)" },
@@ -56,7 +59,7 @@ for (const [kind, first] of [
   ["after a recording rule", [{ record: "r", expr: "up == 0" }]],
 ] as const) {
   test(`alerts start on time on a full disk, and only the false ones end afterwards: ${kind}`, async () => {
-    const world = await fullDisk([...first, ...README], 600);
+    const world = await fullDisk([...first, ...RULES], 600);
     await world.until(275);
     assert.deepEqual(changes(world, "SenderSilent"), ["firing from 270"]);
     await world.until(315);
@@ -77,7 +80,7 @@ for (const [kind, first] of [
 }
 
 test("on a full disk, a rate that falls for lack of samples starts no alert, but one that was low does", async () => {
-  const rules = [{ alert: "Low", expr: "rate(c[1m]) < 5", for: "2m" }, ...README.slice(1, 2)];
+  const rules = [{ alert: "Low", expr: "rate(c[1m]) < 5", for: "2m" }, ...RULES.slice(1, 2)];
   const world = await fullDisk([], 600, false, async (world) => {
     const isStored = (at: number) => at <= 120 || secondOf(world.clock.nowMs()) >= 620;
     world.scripts.set("rate(c[1m]) < 5", (at) => [
@@ -98,14 +101,14 @@ test("on a full disk, a rate that falls for lack of samples starts no alert, but
 });
 
 test("an alert that started on a full disk goes on if it was true", async () => {
-  const world = await fullDisk(README, 400, true);
+  const world = await fullDisk(RULES, 400, true);
   await world.until(700);
   assert.deepEqual(changes(world, "SenderSilent"), ["firing from 270"]);
   assert.deepEqual(changes(world, "TargetDown"), ["firing from 310", "resolved from 310"]);
 });
 
 test("the alert of a target that recovered on a full disk ends with the backlog, and is not stored as firing", async () => {
-  const world = await fullDisk(README, 400);
+  const world = await fullDisk(RULES, 400);
   const now = () => secondOf(world.clock.nowMs());
   world.scripts.set("up == 0", (at) => (at < (now() < 420 ? 390 : 150) ? ONE : []));
   await world.until(700);
@@ -135,15 +138,15 @@ test("an alert ends while only the ruler's writes fail", async () => {
 });
 
 test("a rule that is added on a full disk fires", async () => {
-  const world = await fullDisk(README.slice(2), 600);
+  const world = await fullDisk(RULES.slice(2), 600);
   await world.until(150);
-  await world.put(README);
+  await world.put(RULES);
   await world.until(280);
   assert.deepEqual(changes(world, "SenderSilent"), ["firing from 270"]);
 });
 
 test("alerts outlast a disk that stays full for longer than the outage tolerance [slow]", async () => {
-  const world = await fullDisk(README, 4200, true);
+  const world = await fullDisk(RULES, 4200, true);
   await world.until(4500);
   assert.deepEqual(changes(world, "SenderSilent"), ["firing from 270"]);
   assert.deepEqual(changes(world, "Watchdog"), ["firing from 10"]);
@@ -160,9 +163,11 @@ test("the README's SenderSilent reaches Alertmanager from a process whose disk i
   const send = () =>
     during(clock, push(server, "t", clock.nowMs(), [namedSeries("up", {}, [[clock.nowMs(), 1]])]));
   await send();
-  const rules = [{ record: "r", expr: "sum(up)" }, ...README];
+  const readme = readFileSync(join(import.meta.dirname, "../../README.md"), "utf8");
+  const group = parse(/<<'EOF'\n(.*?)^EOF/ms.exec(readme)?.[1] ?? "");
+  const rules = [{ record: "r", expr: "sum(up)" }, ...group.rules];
   await call("POST", "/prometheus/config/v1/rules/ns", { name: "g", interval: "10s", rules });
-  for (let second = 1; second <= 250; second++) {
+  for (let second = 1; second <= 270; second++) {
     if (second === 35) disk.capacityBytes = disk.usedBytes;
     if (second % 5 === 0) await send();
     await (second < 35 ? evaluate(1000) : clock.advance(1000));
