@@ -61,7 +61,11 @@ export async function tool(argv: readonly string[], machine: CommandMachine): Pr
   const [name, ...rest] = argv;
   const known = await TOOLS.get(name ?? "")?.();
   if (known !== undefined) {
-    if (rest.length > 0 && !rest.some(isHelp)) return await known.run(rest, machine);
+    // After a flag, "help" is a value, as in `--name help`.
+    const wantsHelp = rest.some(
+      (word, at) => isHelp(word) && (word !== "help" || !rest[at - 1]?.startsWith("-")),
+    );
+    if (rest.length > 0 && !wantsHelp) return await known.run(rest, machine);
     machine.out(known.help);
     return EXIT.ok;
   }

@@ -13,11 +13,30 @@ export function verbOf<Verb>(verbs: ReadonlyMap<string, Verb>, word: string, hel
   throw new CommandError(`${word === "" ? "" : `unknown verb "${word}"\n\n`}${help}`);
 }
 
-export function parseFlags<Flags extends ParseArgsConfig>(flags: Flags) {
+/** A repeated flag takes its last value. Those in `subjects` name what to act on, so a repeat would mean both, and is refused. */
+export function parseFlags<Flags extends ParseArgsConfig>(
+  flags: Flags,
+  subjects: readonly string[] = [],
+) {
+  refuseRepeats(flags, subjects);
   try {
     return parseArgs(flags);
   } catch (error) {
     throw new CommandError(unknownFlag(flags) ?? errorMessage(error));
+  }
+}
+
+function refuseRepeats(
+  { args = [], options = {} }: ParseArgsConfig,
+  subjects: readonly string[],
+): void {
+  const seen = new Map<string, string | undefined>();
+  for (const token of parseArgs({ args, options, strict: false, tokens: true }).tokens) {
+    if (token.kind !== "option" || !subjects.includes(token.name)) continue;
+    const { name, value } = token;
+    if (options[name]?.multiple === true) continue;
+    if (seen.getOrInsert(name, value) !== value)
+      throw new CommandError(`--${name} is given twice, and takes one value`);
   }
 }
 

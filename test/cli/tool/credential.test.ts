@@ -168,3 +168,36 @@ test("a second token of a restricted name does not lose the restriction", async 
   await run(disk, `${add} --name=q`);
   assert.equal((await listed()).length, 3);
 });
+
+test("a flag that is given twice is refused, and a name may be help", async () => {
+  const disk = new MemoryFileSystem();
+  for (const name of ["a", "help"])
+    await run(disk, `--file=/file --name ${name} --tenants=t --scopes=read`);
+  await assert.rejects(
+    run(disk, "revoke --file=/file --name=a --name=help"),
+    /--name is given twice/,
+  );
+  await run(disk, "revoke --file=/file --name help");
+  const left = parseCredentials(Buffer.from(await disk.readFile("/file")).toString());
+  assert.deepEqual(
+    left.map(({ name }) => name),
+    ["a"],
+  );
+});
+
+test("of commands that run at once, each succeeds only if its change is in the file", async () => {
+  for (let lag = 0; lag < 30; lag++) {
+    const disk = new MemoryFileSystem();
+    const add = async (name: string, turns: number): Promise<string> => {
+      for (let turn = 0; turn < turns; turn++) await Promise.resolve();
+      await run(disk, `--file=/file --name=${name} --tenants=t --scopes=read`);
+      return name;
+    };
+    await add("a", 0);
+    const results = await Promise.allSettled([add("b", 0), add("c", lag)]);
+    const added = results.flatMap((one) => (one.status === "fulfilled" ? one.value : []));
+    const stored = parseCredentials(Buffer.from(await disk.readFile("/file")).toString());
+    assert.deepEqual(stored.map(({ name }) => name).sort(), ["a", ...added]);
+    assert.deepEqual(await disk.list("/"), ["file"]);
+  }
+});

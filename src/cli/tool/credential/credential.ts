@@ -3,7 +3,7 @@
 import { errorMessage } from "../../../base/errors.ts";
 import { decodeText, NAMED_FILE_BYTES_MAX } from "../../../base/file-text.ts";
 import { parseDuration } from "../../../base/options/duration.ts";
-import type { Random } from "../../../base/random.ts";
+import { type Random, randomId } from "../../../base/random.ts";
 import { secondText } from "../../../base/time-text.ts";
 import {
   type Credential,
@@ -16,6 +16,7 @@ import { CommandError, type CommandMachine, EXIT, type ExitCode } from "../../co
 import { tableLines } from "../table.ts";
 import { fileProblem, parseFlags, readFlagFile, verbOf } from "../words.ts";
 import { withEntry, withExpiry, withoutEntries } from "./credentials-text.ts";
+import { asSoleEditor } from "./sole-editor.ts";
 
 export const CREDENTIAL_HELP = `Usage: muninn tool credential [add] --name=NAME --tenants=A,B --scopes=write,read [flags]
        muninn tool credential list --file=PATH [--json]
@@ -51,6 +52,7 @@ const ADD = {
   "password-file": TEXT,
 } as const;
 const CHOICE = { file: TEXT, name: TEXT, id: TEXT, older: SWITCH, all: SWITCH } as const;
+const SUBJECTS = ["file", "name", "id", "tenants", "scopes"];
 
 interface Choice {
   readonly file?: string;
@@ -83,7 +85,7 @@ export async function credentialTool(
 }
 
 async function add(args: string[], machine: CommandMachine, random: Random): Promise<void> {
-  const { values } = parseFlags({ args, options: ADD });
+  const { values } = parseFlags({ args, options: ADD }, SUBJECTS);
   const {
     name,
     tenants,
@@ -124,7 +126,7 @@ async function add(args: string[], machine: CommandMachine, random: Random): Pro
     if (selectors === undefined) refuseWidening(name, parseCredentials(after), machine);
     return after;
   };
-  await rewrite(file, await readOrEmpty(file, machine), change, machine);
+  await rewrite(file, await readOrEmpty(file, machine), change, machine, random);
   machine.err(
     `Added "${name}" to ${file}.${token === undefined ? "" : " Its token, shown only now:"}`,
   );
@@ -144,26 +146,32 @@ function refuseWidening(
 }
 
 async function list(args: string[], machine: CommandMachine): Promise<void> {
-  const { values } = parseFlags({ args, options: { file: TEXT, json: SWITCH } });
+  const { values } = parseFlags({ args, options: { file: TEXT, json: SWITCH } }, SUBJECTS);
   const { credentials } = await load(values.file, machine);
   machine.out(values.json ? JSON.stringify(credentials.map(jsonOf)) : table(credentials, machine));
 }
 
-async function revoke(args: string[], machine: CommandMachine): Promise<void> {
-  const { values } = parseFlags({ args, options: CHOICE });
+async function revoke(args: string[], machine: CommandMachine, random: Random): Promise<void> {
+  const { values } = parseFlags({ args, options: CHOICE }, SUBJECTS);
   const { file, text, credentials } = await load(values.file, machine);
   const places = chosen(credentials, values, machine);
-  await rewrite(file, text, (before) => withoutEntries(before, places), machine);
+  await rewrite(file, text, (before) => withoutEntries(before, places), machine, random);
   machine.out(`Removed from ${file}:\n${table(at(places, credentials), machine)}`);
 }
 
-async function expire(args: string[], machine: CommandMachine): Promise<void> {
-  const { values } = parseFlags({ args, options: { ...CHOICE, expires: TEXT } });
+async function expire(args: string[], machine: CommandMachine, random: Random): Promise<void> {
+  const { values } = parseFlags({ args, options: { ...CHOICE, expires: TEXT } }, SUBJECTS);
   if (values.expires === undefined) throw new CommandError("expire needs --expires=WHEN");
   const expires = expiryOf(values.expires, machine);
   const { file, text, credentials } = await load(values.file, machine);
   const places = chosen(credentials, values, machine);
-  const after = await rewrite(file, text, (before) => withExpiry(before, places, expires), machine);
+  const after = await rewrite(
+    file,
+    text,
+    (before) => withExpiry(before, places, expires),
+    machine,
+    random,
+  );
   machine.out(`Now in ${file}:\n${table(at(places, parseCredentials(after)), machine)}`);
 }
 
@@ -250,17 +258,28 @@ async function rewrite(
   before: string,
   change: (text: string) => string,
   machine: CommandMachine,
+  random: Random,
 ): Promise<string> {
   const after = explained(
     () => change(before),
     (problem) => `${file}: ${problem}`,
   );
-  try {
-    await overwrite(file, after, machine);
-  } catch (error) {
-    await overwrite(file, before, machine).catch(() => undefined);
-    throw new CommandError(`--file: ${fileProblem(file, error)}`);
+  if (Buffer.byteLength(after) > NAMED_FILE_BYTES_MAX) {
+    throw new CommandError(
+      `${file} would exceed the ${NAMED_FILE_BYTES_MAX} bytes that a server reads`,
+    );
   }
+  await asSoleEditor(file, randomId(random), machine.fileSystem, async () => {
+    if ((await readOrEmpty(file, machine)) !== before) {
+      throw new CommandError(`${file} has just been edited; nothing was changed. Try again`);
+    }
+    try {
+      await overwrite(file, after, machine);
+    } catch (error) {
+      await overwrite(file, before, machine).catch(() => undefined);
+      throw new CommandError(`--file: ${fileProblem(file, error)}`);
+    }
+  });
   return after;
 }
 
