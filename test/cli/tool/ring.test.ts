@@ -310,6 +310,26 @@ test("verify finds wrong clocks, tokens claimed twice, and uneven shares", async
   assert.match(out, /problem \(ownership\): ownership is uneven: i-000 has /);
 });
 
+test("verify reports what only a later member sees", async () => {
+  const [one = assert.fail(), ...rest] = grow({ count: 5 });
+  const instances = [{ ...one, heartbeatMs: NOW_MS - 40_000 }, ...rest];
+  const members = new SimulatedMembers({ instances, hosts: ["a", "b"] });
+  members.tell("a", [one]);
+  const { code, out } = await run(members, "ring verify --url=http://a --url=http://b");
+  assert.equal(code, 1, out);
+  assert.match(out, /late-heartbeat.*as http:\/\/b sees it/);
+});
+
+test("evict and its dry run refuse a process that is alive in another ring", async () => {
+  const members = cluster(["i-003"], { others: { distributor: grow({ count: 5 }) } });
+  for (const flag of [" --dry-run", ""]) {
+    const { code, out } = await run(members, `ring evict --instance-id=i-003${flag}`);
+    assert.equal(code, 1, out);
+    assert.match(out, /still alive in the distributor ring/);
+  }
+  assert.ok(members.knows("a", "i-003"));
+});
+
 test("verify compares what members see", async () => {
   const members = cluster([], { hosts: ["a", "b"] });
   const words = "ring verify --url=http://a --url=http://b";

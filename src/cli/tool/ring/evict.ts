@@ -35,6 +35,11 @@ export async function evict(
   const [{ client, instance }, ...companions] = await findEntries(id, ringArguments);
   const page = await client.read({ without: id });
   const objections = objectionsTo(instance, page, { ...ringArguments, ring: client.ring });
+  // The member would refuse such an entry only after the others are gone.
+  for (const other of objections.length === 0 ? companions : []) {
+    if (other.instance.isAlive)
+      objections.push(`${harmless(id)} is still alive in the ${other.client.ring} ring`);
+  }
   say(descriptionOf(instance));
   for (const line of impactLines(page)) say(`  ${line}`);
   for (const other of companions)

@@ -49,6 +49,8 @@ const EVICT = {
   timeout: { type: "string", default: "30s" },
 } as const;
 
+const SUBJECTS = ["instance-id", "ring-name"];
+
 /** Throws a CommandError about words that make no sense. */
 export async function parseRingArguments(
   verb: string,
@@ -56,7 +58,7 @@ export async function parseRingArguments(
   machine: Pick<CommandMachine, "env" | "http" | "fileSystem" | "err">,
 ): Promise<RingArguments> {
   const options = { evict: EVICT, wait: WAIT }[verb] ?? COMMON;
-  const values = parseFlags({ args: [...argv], options }).values as unknown as Values;
+  const values = parseFlags({ args: [...argv], options }, SUBJECTS).values as unknown as Values;
   const ring = RING_NAMES.find((known) => known === (values["ring-name"] ?? "ingester"));
   if (ring === undefined) {
     throw new CommandError(

@@ -27,6 +27,13 @@ export async function verify(
   if (first === undefined) throw noPageError(problems.map(({ text }) => text));
   const found = findingsOf(first.page, ring);
   pushAll(problems, [...found.problems, ...disagreements(views)]);
+  // A member may miss heartbeats that the first one gets. Problems that all of them see are listed once.
+  for (const { url, page } of views.slice(1)) {
+    const own = findingsOf(page, ring).problems.filter(
+      ({ kind }) => !problems.some((known) => known.kind === kind),
+    );
+    for (const { kind, text } of own) problems.push({ kind, text: `${text} (as ${url} sees it)` });
+  }
   if (json) {
     out(JSON.stringify({ ring, ok: problems.length === 0, problems, notes: found.notes }, null, 2));
   } else {
