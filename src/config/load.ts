@@ -42,8 +42,6 @@ export interface LoadInput {
   readonly linksIn?: (directory: string) => Promise<readonly string[]>;
   /** Of the machine that will run the configuration. Absent: paths are not looked up. */
   readonly disk?: Disk;
-  /** The configuration is only checked, perhaps on another machine. */
-  readonly mayLackFiles?: boolean;
 }
 
 export interface Loaded {
@@ -104,8 +102,7 @@ async function load(input: LoadInput): Promise<LoadResult> {
     });
     return { errors: [...found, ...causes], classified, partial: config };
   }
-  const ofPaths =
-    input.disk && (await pathFaults(config, byYaml, input.disk, input.mayLackFiles ?? false));
+  const ofPaths = input.disk && (await pathFaults(config, byYaml, input.disk));
   let faults = [
     ...configFaults(config, isSet),
     ...rulerFaults(config, given),

@@ -64,7 +64,6 @@ export async function pathFaults(
   config: Config,
   given: ReadonlyMap<string, Setting>,
   disk: Disk,
-  mayLackFiles: boolean,
 ): Promise<{ errors: Fault[]; warnings: Fault[] }> {
   const [errors, warnings]: [Fault[], Fault[]] = [[], []];
   const runs = (target: Target): boolean =>
@@ -108,7 +107,7 @@ export async function pathFaults(
     if (["missing", "below a file"].includes(await kindOfPath(disk, text))) {
       const mistake = pathMistake(text);
       // Another program may yet create a directory. Without its file, no alert is sent.
-      const isNeeded = key.startsWith("ruler.") && !mayLackFiles;
+      const isNeeded = key.startsWith("ruler.");
       (mistake !== undefined || isNeeded ? errors : warnings).push({
         key,
         message: mistake ?? `${text} did not exist at the start`,

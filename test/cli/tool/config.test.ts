@@ -65,12 +65,30 @@ test("errors of the main file and of the runtime file come together, with status
   assert.match(out, /is not valid: 1 honoured, 1 not applicable, 1 refused\.$/);
 });
 
-test("a missing runtime file is reported, and is an error if the command line names it", async () => {
+test("a missing file that stops a start fails the check", async () => {
   const named = await check({ "m.yaml": main }, "m.yaml");
-  assert.equal(named.code, 0);
-  assert.match(named.out, /Files not checked:\n {2}r\.yaml/);
+  assert.equal(named.code, 1);
+  assert.match(named.out, /Errors:\n {2}-runtime-config.file: r\.yaml: .*ENOENT/);
+  assert.equal((await check({ "m.yaml": main }, "m.yaml", "-runtime-config.file=")).code, 0);
+  for (const text of [
+    "auth: {credentials_file: none}",
+    "cluster: {secret_file: none}",
+    "ruler: {alertmanager_url: 'http://am', alertmanager_client: {bearer_token_file: none}}",
+    "server: {http_tls_config: {cert_file: none, key_file: none}}",
+  ]) {
+    const { code, out } = await check({ "m.yaml": text }, "m.yaml");
+    assert.equal(code, 1, text);
+    assert.match(out, /Errors:\n.*none.*(?:ENOENT|did not exist)/);
+  }
   assert.equal((await check({}, "-runtime-config.file=r.yaml")).code, 1);
   assert.equal((await check({}, "m.yaml")).code, 1);
+});
+
+test("a certificate that a server refuses fails the check", async () => {
+  const text = "server: {http_tls_config: {cert_file: c, key_file: k}}";
+  const { code, out } = await check({ "m.yaml": text, c: "", k: "" }, "m.yaml");
+  assert.equal(code, 1);
+  assert.match(out, /server.http_tls_config: the certificate file holds no PEM certificate/);
 });
 
 test("it names the listen address that an earlier release's data directory needs", async () => {

@@ -10,20 +10,21 @@ import { type Loaded, loadConfig } from "../../../config/load.ts";
 import { protectMemberPorts } from "../../../config/member-ports.ts";
 import { type NamedText, readRuntimeFiles, runtimeDefaults } from "../../../config/runtime-file.ts";
 import { parseCredentials } from "../../../http/auth/credentials-file.ts";
+import { checkPems } from "../../../http/tls.ts";
 import { linksIn, realPath } from "../../../sys/real-path.ts";
 import { CommandError, type CommandMachine, EXIT, type ExitCode } from "../../command.ts";
 
 export const CONFIG_HELP: string = `Usage: muninn tool config check [FILE] [flags of the server]
 
-Validates a configuration, its runtime files and credentials without starting anything, and prints each setting
+Validates a configuration, its runtime files, credentials and certificates without starting anything, and prints each setting
 as honoured, not applicable or refused. FILE is short for -config.file=FILE.
 
   muninn tool config check mimir.yaml -target=ingester -config.expand-env
   muninn tool config check -runtime-config.file=overrides.yaml
 
-A file that FILE names and that is not on this machine is reported as not checked; give a copy with
--runtime-config.file or -auth.credentials-file. Buckets, certificates and other members are not
-contacted or read.
+The files that FILE names must be on this machine. To check on another, override their paths with flags, such as
+-runtime-config.file=COPY, or -runtime-config.file= for none. Buckets, caches and other members are not contacted,
+and the certificates for buckets and caches are not read.
 
 Exit status: 0 valid; 1 not valid; 2 wrong usage.`;
 
@@ -31,7 +32,6 @@ interface Findings {
   readonly classified: Classified[];
   readonly warnings: string[];
   readonly errors: string[];
-  readonly unchecked: string[];
 }
 
 export async function configTool(
@@ -51,7 +51,6 @@ export async function configTool(
     realPath,
     linksIn,
     disk: machine.fileSystem,
-    mayLackFiles: true,
   });
   const isLoaded = "config" in loaded;
   if (isLoaded && loaded.command.kind !== "run") {
@@ -61,12 +60,12 @@ export async function configTool(
     classified: [...loaded.classified],
     warnings: isLoaded ? [...loaded.warnings] : [],
     errors: isLoaded ? [] : [...loaded.errors],
-    unchecked: [],
   };
   const config = isLoaded ? loaded.config : loaded.partial;
   const read: ReadNamed = (flag, paths) => readNamedFiles(flag, paths, readFile, findings);
   await checkRuntimeFiles(config, read, findings);
   await checkCredentials(config, read, findings);
+  if (isLoaded) await checkCertificates(config, read, findings);
   if (isLoaded) await checkMemberPorts(loaded, read, findings);
   if (isLoaded) await checkDataDirectory(config, machine, findings);
   for (const line of report(findings)) machine.out(line);
@@ -81,15 +80,12 @@ async function readNamedFiles(
   readFile: (path: string) => Promise<string>,
   findings: Findings,
 ): Promise<NamedText[]> {
-  const isAskedFor = findings.classified.some(({ name }) => name === flag);
   const texts: NamedText[] = [];
   for (const path of paths) {
     try {
       texts.push({ path, text: await readFile(path) });
     } catch (error) {
-      const isAbsent = error instanceof Error && "code" in error && error.code === "ENOENT";
-      if (isAbsent && !isAskedFor) findings.unchecked.push(path);
-      else findings.errors.push(`${path}: ${errorMessage(error)}`);
+      findings.errors.push(`${flag}: ${path}: ${errorMessage(error)}`);
     }
   }
   return texts;
@@ -106,6 +102,31 @@ async function checkCredentials(
       parseCredentials(text);
     } catch (error) {
       findings.errors.push(`${path}: ${errorMessage(error)}`);
+    }
+  }
+}
+
+async function checkCertificates(
+  { server: { httpTls, rpcTls }, ingesterClient: client }: Config,
+  read: ReadNamed,
+  findings: Findings,
+): Promise<void> {
+  const ofClient = [client.tlsCertFile, client.tlsKeyFile, client.tlsCaFile];
+  const ofServer = ({ certFile, keyFile, clientCaFile }: typeof rpcTls): string[] =>
+    certFile === "" ? [] : [certFile, keyFile, clientCaFile];
+  for (const [setting, paths] of [
+    ["server.http_tls_config", ofServer(httpTls)],
+    ["server.rpc_tls_config", ofServer(rpcTls)],
+    ["ingester_client", client.tlsEnabled ? ofClient : []],
+  ] as const) {
+    const given = paths.filter((path) => path !== "");
+    const files = await read(setting, given);
+    if (files.length < given.length) continue;
+    const [cert, key, ca] = paths.map((path) => files.find((one) => one.path === path)?.text);
+    try {
+      checkPems({ cert, key, ca });
+    } catch (error) {
+      findings.errors.push(`${setting}: ${errorMessage(error)}`);
     }
   }
 }
@@ -152,19 +173,15 @@ async function checkRuntimeFiles(
   else pushAll(findings.warnings, reading.warnings);
 }
 
-function report({ classified, warnings, errors, unchecked }: Findings): string[] {
+function report({ classified, warnings, errors }: Findings): string[] {
   const byClass = Map.groupBy(classified, (setting) => setting.class);
   const count = (name: Classified["class"]): string => `${byClass.get(name)?.length ?? 0} ${name}`;
   const counts = [count("honoured"), count("not applicable"), count("refused")].join(", ");
-  const missing = unchecked.map(
-    (path) => `${path} is not here; a server does not start without it`,
-  );
   return [
     ...section("Honoured", settingLines(byClass.get("honoured"))),
     ...section("Not applicable", settingLines(byClass.get("not applicable"))),
     ...section("Refused, unsafe to ignore", settingLines(byClass.get("refused"))),
     ...section("Warnings at start", warnings),
-    ...section("Files not checked", missing),
     ...section("Errors", errors),
     `The configuration is ${errors.length === 0 ? "valid" : "not valid"}: ${counts}.`,
   ];
