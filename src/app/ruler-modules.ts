@@ -17,6 +17,7 @@ import { STATUS_CALLS } from "../rpc/calls/status.ts";
 import { routesOf } from "../rpc/http/call.ts";
 import { poolOf } from "../rpc/http/rpc-pool.ts";
 import { ConfigApi } from "../ruler/api/config-api.ts";
+import { NAME_BYTES_MAX } from "../ruler/api/config-protocol.ts";
 import { registerConfigRoutes, registerRulerAdminRoutes } from "../ruler/api/config-routes.ts";
 import { ClusterClock, type Voters } from "../ruler/cluster-clock.ts";
 import { LiveIo } from "../ruler/eval/rule-io.ts";
@@ -47,8 +48,6 @@ import { senderProgressCalls } from "./sender-progress.ts";
 
 const module = moduleOf<Parts>();
 
-/** Base64 makes 255 characters of a file name, or with the rest of a key an object store's 1,024. */
-const NAME_BYTES_MAX = { filesystem: 189, s3: 300, azure: 300, gcs: 300 };
 const HOUR_MS = 3_600_000;
 
 /**

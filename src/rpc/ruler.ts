@@ -32,10 +32,15 @@ export interface RuleConfigService {
 }
 
 export interface ConfigRequest {
-  readonly action: "get" | "put" | "remove";
+  /** A `try-` action answers as the change would, and changes nothing. */
+  readonly action: "get" | "put" | "remove" | "try-put" | "try-remove";
   readonly namespace?: string | undefined;
   readonly group?: string | undefined;
   readonly body: Uint8Array;
+  /** Of a put: the sync that the group belongs to. */
+  readonly owner?: string | undefined;
+  /** Of a `try-put`: the groups that the same dry run has already created, in all and in this namespace. */
+  readonly added?: { readonly all: number; readonly here: number } | undefined;
   /** Protected namespaces that the client means to change. */
   readonly overrides: readonly string[];
   /** Authenticated by the process that took the request. Undefined without authentication. */
@@ -51,6 +56,8 @@ export interface ConfigRequest {
 export interface ConfigResponse {
   /** Absent: a change was made. */
   readonly yaml?: string;
+  /** Of a listing: the groups that have an owner. Absent: the ruler keeps no owners and makes no dry runs. */
+  readonly owners?: readonly { namespace: string; group: string; owner: string }[];
   readonly protectedNamespaces?: readonly string[];
   readonly warnings?: readonly string[];
 }

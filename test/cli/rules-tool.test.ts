@@ -32,7 +32,11 @@ interface Api {
 async function serve(t: TestContext, stored: Api["stored"]): Promise<Api> {
   const respond = (method: string, path: string, body: string): [number, string] => {
     if (method === "GET") return api.listing ?? [200, stringify(stored)];
-    const [namespace = "", deleted] = path.split("/").slice(5).map(decodeURIComponent);
+    const [namespace = "", deleted] = path
+      .replace(/\?.*/, "")
+      .split("/")
+      .slice(5)
+      .map(decodeURIComponent);
     const posted = parse(body) as { name: string } | null;
     if (posted?.name === "big") return [400, "per-user rules per rule group limit exceeded"];
     const name = posted?.name ?? deleted;
@@ -86,8 +90,9 @@ async function run(
   return { status: await tool(["rules", ...words], machine), text: lines.join("\n") };
 }
 
+/** Mimir keeps no owners, so only --prune deletes. rules-sync.test.ts syncs to Muninn. */
 function sync(api: Api, files: Record<string, string>, ...flags: string[]): ReturnType<typeof run> {
-  return run(files, ["sync", "/r", `--url=${api.url}`, "--tenant=t", ...flags]);
+  return run(files, ["sync", "/r", `--url=${api.url}`, "--tenant=t", "--prune", ...flags]);
 }
 
 test("check reads folders and names each problem", async () => {
@@ -115,7 +120,30 @@ test("check reads folders and names each problem", async () => {
     /^\/r\/a.yaml, \/r\/a.yml: namespace "a", group "g" is defined more than once/m,
   );
   assert.match(bad.text, /^\/none: .*ENOENT/m);
-  assert.deepEqual(await run({}, ["check", "/r"]), { status: 1, text: "no rule files were found" });
+  assert.deepEqual(await run({}, ["check", "/r"]), {
+    status: 1,
+    text: "/r: no rule files were found",
+  });
+  const barren = await run({ ...files, "docs/x.md": "" }, ["check", "/r/sub", "/r/docs"]);
+  assert.equal(barren.status, 1);
+  assert.match(barren.text, /^\/r\/docs: no rule files were found$/m);
+});
+
+test("a rule file in JSON is read, and not skipped", async () => {
+  const files = {
+    "a.yaml": file(group("g")),
+    "b.json": JSON.stringify({ groups: [group("g", "up +")] }),
+  };
+  assert.match((await run(files, ["check", "/r"])).text, /b.json:1:\d+: .*could not parse/);
+});
+
+test("without --prune, a sync deletes nothing on a server that keeps no owners", async (t) => {
+  const api = await serve(t, { a: [group("g"), group("old")] });
+  const words = ["sync", "/r", `--url=${api.url}`, "--tenant=t"];
+  const { status, text } = await run({ "a.yaml": file(group("g")) }, words);
+  assert.equal(status, 0);
+  assert.match(text, /^left alone namespace "a", group "old"\nThis server does not record/);
+  assert.deepEqual(api.changes, []);
 });
 
 test("check warns of alerting rules with the same name and labels", async () => {
@@ -150,7 +178,7 @@ test("sync writes what differs, deletes last, and then has nothing to do", async
     "b.yaml": `namespace: team/b\n${file(group("new"))}`,
   };
   const dry = await sync(api, files, "--dry-run");
-  assert.match(dry.text, /^would update namespace "a", group "changed"\n/);
+  assert.match(dry.text, /makes no dry runs.*\nwould update namespace "a", group "changed"\n/);
   assert.match(dry.text, /Groups: 1 to create, 1 to update, 2 to delete, 1 unchanged.$/);
   assert.equal(api.changes.length, 0);
   assert.equal((await sync(api, files)).status, 0);
@@ -185,7 +213,7 @@ test("nothing is deleted after an empty or failed read, or a failed write", asyn
   const api = await serve(t, { a: [group("g")], b: [group("g")] });
   const good = { "a.yaml": file(group("g")) };
   for (const [files, flags, expected] of [
-    [{}, [], /all groups would be deleted/],
+    [{}, [], /no rules to sync, and groups would be deleted/],
     [{ ...good, "z.yaml": "" }, [], /z.yaml has no groups/],
     [{ ...good, "b.yaml": "groups:\n" }, [], /b.yaml has no groups/],
     [{ ...good, "b.yaml": file({ name: "g" }) }, [], /has no rules and would be deleted/],

@@ -140,7 +140,7 @@ const CASES: readonly (readonly [line: string, outcome: RegExp])[] = [
   ["tool ring list --user=me", /^2: warning: the user is not sent/],
   ["tool ring evict --instance-id=a --timeout=30", /^2: --timeout: .*not a duration/],
   ["tool rules check /no", /^1: \/no: ENOENT/],
-  ["tool rules test /test.yaml --run=two", /^0: warning: .*no test matches --run/],
+  ["tool rules test /test.yaml --run=two", /^1: .*no test matches --run/],
   ["tool rules sync /rules/", /^2: .*no org id \(give --tenant\)/],
   ["tool rules sync /rules --tenant=a\n", /^2: --tenant: "a\\n" is not a valid/],
   ["tool rules sync /rules --tenant=a --url=http://a/prometheus", /give --url without/],

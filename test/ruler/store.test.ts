@@ -94,6 +94,12 @@ test("the stored groups are those of the fixtures", () => {
   const created = fixture("group-created.pb");
   assert.equal(decodeGroup(created).id, `${storedGroup("t", "ns", FULL).id}-1700000000000`);
   assert.deepEqual(Buffer.from(encodeGroup("t", "ns", FULL, 1_700_000_000_000)), created);
+  const owned = fixture("group-owned.pb");
+  assert.deepEqual(decodeGroup(owned), { ...decodeGroup(created), owner: "/ci/rules" });
+  assert.deepEqual(
+    Buffer.from(encodeGroup("t", "ns", FULL, 1_700_000_000_000, "/ci/rules")),
+    owned,
+  );
 });
 
 test("evaluation times and owners are spread, and a ruler that leaves moves only its own groups [slow]", () => {

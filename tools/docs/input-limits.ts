@@ -39,7 +39,7 @@ import {
   PARTS_MAX as QUERY_PARTS_MAX,
 } from "../../src/promql/syntax/nesting.ts";
 import { RPC_SERVER_DEFAULTS } from "../../src/rpc/http/options.ts";
-import { BODY_BYTES_MAX as RULE_BODY_BYTES_MAX } from "../../src/ruler/api/config-routes.ts";
+import { BODY_BYTES_MAX as RULE_BODY_BYTES_MAX } from "../../src/ruler/api/config-protocol.ts";
 import { EVALUATIONS_MAX } from "../../src/ruler/backfill/backfill-plan.ts";
 import { GROUP_TOKENS_MAX } from "../../src/ruler/rules/parse.ts";
 import { RULE_FILE_BYTES_MAX } from "../../src/ruler/rules/yaml-tree.ts";

@@ -66,16 +66,22 @@ const syncRequest = z.object({
 const textSet = texts.transform((items) => new Set(items));
 
 const configRequest = z.object({
-  action: z.enum(["get", "put", "remove"]),
+  // Only a listing with `owners` leads to a `try-` action. A ruler of 0.5.0 that gets one refuses it.
+  action: z.enum(["get", "put", "remove", "try-put", "try-remove"]),
   namespace: z.string().optional(),
   group: z.string().optional(),
   body: base64,
+  owner: z.string().optional(),
+  added: z.object({ all: z.number(), here: z.number() }).optional(),
   overrides: texts,
   caller: z.object({ name: z.string(), scopes: textSet, tenants: textSet }).optional(),
 });
 
 const configResponse = z.object({
   yaml: z.string().exactOptional(),
+  owners: z
+    .array(z.object({ namespace: z.string(), group: z.string(), owner: z.string() }))
+    .exactOptional(),
   protectedNamespaces: texts.exactOptional(),
   warnings: texts.exactOptional(),
 });

@@ -51,6 +51,7 @@ export async function checkLimits(
   group: RuleGroup,
   list: () => Promise<readonly GroupName[]>,
   limits: Limits,
+  added: ConfigRequest["added"] = { all: 0, here: 0 },
 ): Promise<void> {
   const limitOf = (byNamespace: Readonly<Record<string, number>>, usual: number) =>
     Object.hasOwn(byNamespace, namespace)
@@ -70,7 +71,8 @@ export async function checkLimits(
   );
   const existing = groups.max > 0 ? await list() : [];
   const inNamespace = existing.filter((one) => one.namespace === namespace);
-  const count = (groups.suffix === "" ? existing : inNamespace).length;
+  const count =
+    groups.suffix === "" ? existing.length + added.all : inNamespace.length + added.here;
   const isNew = !inNamespace.some(({ name }) => name === group.name);
   if (isNew && groups.max > 0 && count >= groups.max) {
     const text = `per-user rule groups limit (limit: ${groups.max} actual: ${count + 1}) exceeded; see -ruler.max-rule-groups-per-tenant${groups.suffix}`;

@@ -14,6 +14,7 @@ import { printNamespaces, printRuleGroup, printTenantNamespaces } from "../rules
 import type { RuleNamespace } from "../rules/types.ts";
 import type { RuleSource, RuleWriter, StoredGroup, TenantRules } from "../store/source.ts";
 import { type AdmissionOptions, checkLimits, checkSources } from "./admission.ts";
+import { dotNameProblem } from "./config-protocol.ts";
 
 export interface ConfigApiOptions extends AdmissionOptions {
   readonly enableApi: boolean;
@@ -49,7 +50,7 @@ export class ConfigApi implements RuleConfigService {
       throw new OpError("ruler-unavailable", "the ruler runs with -ruler.enable-api=false");
     }
     if (request.action === "get") return await this.#get(tenant, request);
-    return await (request.action === "put"
+    return await (request.action.endsWith("put")
       ? this.#put(tenant, request)
       : this.#remove(tenant, request));
   }
@@ -73,7 +74,10 @@ export class ConfigApi implements RuleConfigService {
       .forTenant(tenant)
       .rulerProtectedNamespaces.filter((name) => groups.some((one) => one.namespace === name));
     const yaml = found ? printRuleGroup(found.group) : printNamespaces(namespacesOf(groups));
-    return { yaml, protectedNamespaces: guarded };
+    const owners = groups.flatMap(({ namespace, name, owner }) =>
+      owner === undefined ? [] : { namespace, group: name, owner },
+    );
+    return { yaml, owners, protectedNamespaces: guarded };
   }
 
   /**
@@ -106,7 +110,7 @@ export class ConfigApi implements RuleConfigService {
 
   async #put(tenant: string, request: ConfigRequest): Promise<ConfigResponse> {
     const { parser, deletedTenants } = this.#deps;
-    const { caller, body } = request;
+    const { action, caller, body, owner, added } = request;
     const namespace = this.#namespaceToChange(tenant, request);
     const limits = this.#deps.limits.forTenant(tenant);
     const parsed = await parser.group(body, {
@@ -115,13 +119,10 @@ export class ConfigApi implements RuleConfigService {
     });
     if (!parsed.ok) throw new OpError("rule-group-invalid", parsed.problems.join("\n"));
     const group = parsed.value;
-    // Clients resolve these in a URL, so deleting the group could delete its namespace.
-    if ([namespace, group.name].some((name) => name === "." || name === "..")) {
-      const text = 'the name of a namespace or group must not be "." or ".."';
-      throw new OpError("rule-group-invalid", text);
-    }
+    const problem = dotNameProblem(namespace, group);
+    if (problem !== undefined) throw new OpError("rule-group-invalid", problem);
     checkSources(group, caller, this.#options);
-    await this.#change(tenant, { namespace, name: group.name }, async (writer) => {
+    const admit = async (writer: RuleWriter): Promise<void> => {
       // Another member may just have deleted the tenant, and rulers would discard the group.
       await deletedTenants.refresh();
       if (await deletedTenants.isDeleting(tenant)) {
@@ -130,15 +131,25 @@ export class ConfigApi implements RuleConfigService {
           `tenant ${tenant} is being deleted and accepts no rules`,
         );
       }
-      await checkLimits(namespace, group, () => writer.names(tenant), limits);
-      await writer.put(tenant, namespace, group);
-    });
+      await checkLimits(namespace, group, () => writer.names(tenant), limits, added);
+    };
+    if (action === "try-put") {
+      const writer = await this.#writer();
+      await admit(writer);
+      writer.check(tenant, namespace, group);
+    } else {
+      await this.#change(tenant, { namespace, name: group.name }, async (writer) => {
+        await admit(writer);
+        await writer.put(tenant, namespace, group, owner);
+      });
+    }
     return { warnings: parsed.warnings };
   }
 
   async #remove(tenant: string, request: ConfigRequest): Promise<ConfigResponse> {
     const { group } = request;
     const namespace = this.#namespaceToChange(tenant, request);
+    if (request.action === "try-remove") return await this.#writer().then(() => ({}));
     const remove = (writer: RuleWriter): Promise<number> => writer.remove(tenant, namespace, group);
     const isHidden = await this.#deps.deletedTenants.isHidden(tenant);
     if (!isHidden && (await this.#change(tenant, { namespace, name: group }, remove)) > 0)
@@ -162,17 +173,20 @@ export class ConfigApi implements RuleConfigService {
     throw new OpError("namespace-protected", text);
   }
 
+  /** Rejects if no change can be made now. */
+  async #writer(): Promise<RuleWriter> {
+    const { writer } = this.#deps.source;
+    if (writer === undefined) throw new OpError("rules-read-only", READ_ONLY);
+    await this.#deps.beforeChange?.();
+    return writer;
+  }
+
   async #change<Result>(
     tenant: string,
     scope: RuleScope | undefined,
     run: (writer: RuleWriter) => Promise<Result>,
   ): Promise<Result> {
-    const { writer } = this.#deps.source;
-    if (writer === undefined) throw new OpError("rules-read-only", READ_ONLY);
-    const next = async (): Promise<Result> => {
-      await this.#deps.beforeChange?.();
-      return await run(writer);
-    };
+    const next = async (): Promise<Result> => await run(await this.#writer());
     const change = (this.#changes.get(tenant) ?? Promise.resolve()).then(next, next);
     this.#changes.set(tenant, change);
     try {

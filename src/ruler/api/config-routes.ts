@@ -1,15 +1,30 @@
 /** The HTTP side of Mimir's API for reading and changing rule groups. */
 import type { FastifyInstance, FastifyReply, FastifyRequest, onRequestHookHandler } from "fastify";
+import * as z from "zod";
 import { OpError } from "../../base/errors.ts";
 import type { Access } from "../../http/access.ts";
 import type { ErrorFormat } from "../../http/server.ts";
 import type { ConfigRequest, RuleConfigService } from "../../rpc/ruler.ts";
 import { BACKFILL_PATH } from "../backfill/protocol.ts";
 import type { ConfigApi } from "./config-api.ts";
+import { BODY_BYTES_MAX, DRY_RUN_PATH, OWNER_BYTES_MAX, RULES_PATH } from "./config-protocol.ts";
 
-export const BODY_BYTES_MAX: number = 1 << 20;
 const OVERRIDE_HEADER = "x-mimir-ruler-override-namespace-protection";
 const ACCEPTED = { status: "success", data: null, errorType: "", error: "" };
+
+const COUNT = z.coerce.number().int().min(0).default(0);
+const QUERY = z.object({
+  owner: z
+    .string()
+    .refine(
+      (text) => text !== "" && Buffer.byteLength(text) <= OWNER_BYTES_MAX,
+      `must have 1 to ${OWNER_BYTES_MAX} bytes`,
+    )
+    .optional(),
+  owners: z.stringbool().default(false),
+  added: COUNT,
+  added_here: COUNT,
+});
 
 /** Grafana and mimirtool show these bodies as they are. */
 const asText: ErrorFormat = ({ status, message }) => ({
@@ -63,19 +78,27 @@ export function registerConfigRoutes(
         .split(",")
         .map((name) => name.trim());
       const bytes = Buffer.isBuffer(body) ? body : new Uint8Array(0);
-      const call = { action, namespace, group, body: bytes, overrides, caller };
-      const { yaml, protectedNamespaces = [], warnings = [] } = await api.config(tenant, call);
+      const { data: query, error } = QUERY.safeParse(
+        Object.fromEntries(new URL(request.url, "http://host").searchParams),
+      );
+      if (query === undefined) throw new OpError("bad-request", z.prettifyError(error));
+      const { owner } = query;
+      const added = { all: query.added, here: query.added_here };
+      const call = { action, namespace, group, body: bytes, owner, added, overrides, caller };
+      const response = await api.config(tenant, call);
+      const { yaml, owners, protectedNamespaces = [], warnings = [] } = response;
       if (protectedNamespaces.length > 0) {
         const names = protectedNamespaces.map((name) =>
           name.replaceAll(/[^ -~]+/g, encodeURIComponent),
         );
         void reply.header("x-mimir-ruler-protected-namespaces", names.join(","));
       }
+      if (query.owners && owners !== undefined) return reply.send({ yaml, owners });
       if (yaml !== undefined) return sendYaml(reply, yaml);
       return reply.code(202).send(warnings.length === 0 ? ACCEPTED : { ...ACCEPTED, warnings });
     };
   const change = () => ({ ...routeOptions(app, gate, "rules"), bodyLimit: BODY_BYTES_MAX });
-  const root = `${prometheusPrefix}/config/v1/rules`;
+  const root = `${prometheusPrefix}${RULES_PATH}`;
   const namespace = `${root}/:namespace`;
   const group = `${namespace}/:group`;
   for (const url of [root, namespace, group]) {
@@ -83,6 +106,9 @@ export function registerConfigRoutes(
   }
   app.post(namespace, change(), handler("put"));
   for (const url of [namespace, group]) app.delete(url, change(), handler("remove"));
+  const tried = `${prometheusPrefix}${DRY_RUN_PATH}/:namespace`;
+  app.post(tried, change(), handler("try-put"));
+  app.delete(`${tried}/:group`, change(), handler("try-remove"));
 }
 
 /** For a process without a ruler. */

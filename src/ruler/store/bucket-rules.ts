@@ -99,7 +99,7 @@ export class BucketRules implements RuleSource, RuleWriter {
     return [...new Set((await this.#list(RULES_FOLDER, signal)).map(({ tenant }) => tenant))];
   }
 
-  async put(tenant: string, namespace: string, group: RuleGroup): Promise<void> {
+  check(tenant: string, namespace: string, group: RuleGroup): void {
     if (!this.#fits(namespace) || !this.#fits(group.name)) {
       const text = `the name of a namespace or group may have at most ${this.#nameBytesMax} bytes in this rule storage`;
       throw new OpError("rule-group-invalid", text);
@@ -112,8 +112,17 @@ export class BucketRules implements RuleSource, RuleWriter {
       const { message } = this.#memory.refusal(tenant, what, FEWER_GROUPS);
       throw new OpError("rule-group-invalid", message);
     }
+  }
+
+  async put(tenant: string, namespace: string, group: RuleGroup, owner?: string): Promise<void> {
+    this.check(tenant, namespace, group);
+    const key = keyOf(tenant, namespace, group.name);
     const createdAtMs = await this.#createdAtMs(tenant, key);
-    await this.#bucket.put(key, encodeGroup(tenant, namespace, group, createdAtMs));
+    await this.#bucket.put(key, encodeGroup(tenant, namespace, group, createdAtMs, owner));
+    // Its size and time may look unchanged if the bucket's clock is off.
+    const entries = this.#tenants.get(tenant)?.entries;
+    const known = entries?.get(key);
+    if (known !== undefined) entries?.set(key, { ...known, isSettled: false });
   }
 
   /** That of the stored group, or else the present. Rejects if storage fails: a guess would reset the group's alerts. */

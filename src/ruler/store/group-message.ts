@@ -75,6 +75,8 @@ const ZERO_OFFSET = "muninn/ZeroQueryOffset";
 const ZERO_DELAY = "muninn/ZeroEvaluationDelay";
 /** Followed by Unix milliseconds. */
 const CREATED_AT = "muninn/CreatedAt/";
+/** Followed by the owner's name. */
+const OWNER = "muninn/Owner/";
 
 const FIELD_BYTES = 100;
 const RULE_TAG = (4 << 3) | 2;
@@ -84,6 +86,7 @@ export function encodeGroup(
   namespace: string,
   group: RuleGroup,
   createdAtMs?: number,
+  owner?: string,
 ): Uint8Array {
   const message: GroupMessage = {
     name: group.name,
@@ -103,6 +106,7 @@ export function encodeGroup(
       ...(group.queryOffsetMs === 0 ? [{ typeUrl: ZERO_OFFSET }] : []),
       ...(group.evaluationDelayMs === 0 ? [{ typeUrl: ZERO_DELAY }] : []),
       ...(createdAtMs === undefined ? [] : [{ typeUrl: `${CREATED_AT}${createdAtMs}` }]),
+      ...(owner === undefined ? [] : [{ typeUrl: `${OWNER}${owner}` }]),
     ],
     sourceTenants: group.sourceTenants,
     evaluationDelay: durationOf(group.evaluationDelayMs ?? 0),
@@ -144,12 +148,17 @@ export function decodeGroup(bytes: Uint8Array): StoredGroup {
     alignEvaluationTimeOnInterval: message.align,
     rules: message.rules.map(ruleOf),
   };
-  return storedGroup(message.tenant, message.namespace, group, createdAtOf(message));
+  const stored = storedGroup(message.tenant, message.namespace, group, createdAtOf(message));
+  const owner = optionOf(message, OWNER);
+  return owner === undefined ? stored : { ...stored, owner };
 }
 
-function createdAtOf({ options }: GroupMessage): number | undefined {
-  const option = options.find(({ typeUrl }) => typeUrl.startsWith(CREATED_AT));
-  const digits = option?.typeUrl.slice(CREATED_AT.length) ?? "";
+function optionOf({ options }: GroupMessage, prefix: string): string | undefined {
+  return options.find(({ typeUrl }) => typeUrl.startsWith(prefix))?.typeUrl.slice(prefix.length);
+}
+
+function createdAtOf(message: GroupMessage): number | undefined {
+  const digits = optionOf(message, CREATED_AT) ?? "";
   return /^\d{1,15}$/.test(digits) ? Number(digits) : undefined;
 }
 

@@ -14,6 +14,8 @@ export interface StoredGroup extends GroupName {
   readonly id: string;
   /** When the API created it. The clock may be wrong, so its order is only a hint. Files and Mimir's objects have none. */
   readonly createdAtMs: number | undefined;
+  /** The sync that stored it last, and may delete it (decision 0051). */
+  readonly owner?: string;
   readonly group: RuleGroup;
 }
 
@@ -48,8 +50,10 @@ export interface RuleSource {
 export interface RuleWriter {
   /** Lists the tenant's groups without reading them. */
   names(tenant: string): Promise<readonly GroupName[]>;
-  /** Creates a group, or edits the one with its name. */
-  put(tenant: string, namespace: string, group: RuleGroup): Promise<void>;
+  /** Throws if `put` would refuse the group. */
+  check(tenant: string, namespace: string, group: RuleGroup): void;
+  /** Creates a group, or edits the one with its name. An edit without an owner removes the owner. */
+  put(tenant: string, namespace: string, group: RuleGroup, owner?: string): Promise<void>;
   /** Deletes one group, a namespace or all of a tenant's groups. Returns how many there were. */
   remove(tenant: string, namespace?: string, name?: string): Promise<number>;
 }

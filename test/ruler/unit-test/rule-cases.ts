@@ -232,12 +232,7 @@ add("a group twice in the order", false, { file: { group_eval_order: ["g", "g"] 
 // Files and flags.
 const recorded = gives("r", "0s", { r: 1 });
 const nested = { "d1/x.yml": stringify({ groups: [{ name: "g", ...records("1") }] }) };
-add(
-  "patterns",
-  true,
-  { files: nested, file: { rule_files: ["./[b-d]?/*.yml", "none.yml", "no/*"] } },
-  recorded,
-);
+add("patterns", true, { files: nested, file: { rule_files: ["./[b-d]?/*.yml"] } }, recorded);
 add(
   "a pattern that excludes",
   false,
@@ -253,7 +248,6 @@ add(
   fires("1m", A),
 );
 add("invalid rules", false, records("1 +"));
-add("invalid rules without tests", true, { ...records("1 +"), file: { tests: [] } });
 const owned = { rules: [{ record: "r", expr: "1", owner: "x" }] };
 add("an unknown key in rules", false, owned, recorded);
 add("--ignore-unknown-fields", true, { ...owned, flags: ["--ignore-unknown-fields"] }, recorded);
@@ -261,7 +255,10 @@ add("an unknown key in a test", false, {
   test: { owner: "x" },
   flags: ["--ignore-unknown-fields"],
 });
-add("--run leaves a test out", true, { test: { name: "wrong" }, flags: ["--run=^r"] }, recorded);
+add("--run leaves a test out", true, {
+  file: { tests: [{ name: "wrong", promql_expr_test: [recorded] }, { name: "right" }] },
+  flags: ["--run=^r"],
+});
 add(
   "--run selects a test",
   false,
@@ -269,9 +266,8 @@ add(
   recorded,
 );
 add("a time without a unit", false, {}, gives("m", "60"));
-text("an empty file", true, "");
 text("not YAML", false, "tests: [");
-text("a second document", true, "tests: []\n---\nunknown: 1\n");
+text("a second document", true, "tests: [{}]\n---\nunknown: 1\n");
 text(
   "an empty item expects an alert",
   true,

@@ -45,6 +45,21 @@ test("unlike in promtool, a template's query has the group's offset", async () =
   assert.equal(status, 0, out);
 });
 
+test("unlike in promtool, a run fails if it leaves out rules or tests nothing", async () => {
+  for (const [text, flags, expected] of [
+    ["rule_files: [none.yml]\ntests: [{}]", [], /no rule file matches "none.yml"/],
+    ["rule_files: ['no/*']\ntests: [{}]", [], /no rule file matches "no\/\*"/],
+    ["", [], /the file has no tests/],
+    ["tests: [{name: a}]", ["--run=b"], /no test matches --run/],
+  ] as const) {
+    const { status, out } = await run({ "test.yml": text }, ...flags);
+    assert.equal(status, 1);
+    assert.match(out, expected);
+  }
+  const typo = await run({ "test.yml": "tests: [{alert_rule_test: [{alertname: A}]}]" });
+  assert.match(typo.err, /no rule file has the alert "A"/);
+});
+
 const MANIFEST = `kind: PrometheusRule
 metadata: {name: m}
 spec:
@@ -54,7 +69,7 @@ spec:
     rules:
     - {alert: A, expr: up == 0, annotations: {text: "<down>"}}
 `;
-const FAILING = `rule_files: [rules.yml, none.yml]
+const FAILING = `rule_files: [rules.yml]
 tests:
 - name: first
   input_series: [{series: 'up{job="a"}', values: 1 0}]
@@ -69,7 +84,7 @@ tests:
 test("failures name their line and the difference, also in JUnit XML", async () => {
   const files = { "test.yml": FAILING, "rules.yml": MANIFEST, "good.yml": "tests: [{}]" };
   const words = ["/r/absent.yml", "/r/good.yml", "--junit=/r/out.xml"];
-  const { status, out, err, fileSystem } = await run(files, ...words);
+  const { status, out, fileSystem } = await run(files, ...words);
   assert.equal(status, 1);
   assert.equal(
     out.replace(/ENOENT.*/, "ENOENT"),
@@ -87,7 +102,6 @@ FAILED /r/test.yml: 2 of 3 tests
 FAILED /r/absent.yml: no test could run
 SUCCESS /r/good.yml: 1 test`,
   );
-  assert.match(err, /^warning: \/r\/test.yml: no rule file matches "none.yml"$/m);
   const xml = Buffer.from(await fileSystem.readFile("/r/out.xml")).toString();
   assert.match(xml, /<testsuite name="\/r\/test.yml" tests="3" failures="2" errors="0">/);
   assert.match(xml, /<testcase name="first"><failure>[^<]*&#60;down&#62;[^<]*<\/failure>/);

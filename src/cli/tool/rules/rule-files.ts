@@ -23,13 +23,16 @@ export interface RuleFiles {
   readonly groups: LocalGroup[];
   /** Files without groups. The namespace is undefined if the file has no content that could name it. */
   readonly empty: { readonly file: string; readonly namespace: string | undefined }[];
+  /** The given paths that led to no rule file. */
+  readonly barren: string[];
   readonly problems: string[];
   readonly warnings: string[];
 }
 
 const RULE_FILE = /\.(?:ya?ml|rules)$/i;
 /** Other JSON files, such as dashboards, often lie beside the rules. */
-const JSON_MANIFEST = /"kind"\s*:\s*"PrometheusRule(?:List)?"/;
+const JSON_RULES =
+  /"kind"\s*:\s*"PrometheusRule(?:List)?"|^\s*\{\s*"(?:groups|namespace)"\s*:.*"expr"\s*:/s;
 /** Ends a cycle of symbolic links. */
 const DEPTH_MAX = 12;
 
@@ -38,14 +41,21 @@ export async function readRuleFiles(
   fileSystem: FileSystem,
   options: ValidationOptions,
 ): Promise<RuleFiles> {
-  const found: RuleFiles = { files: [], groups: [], empty: [], problems: [], warnings: [] };
+  const found: RuleFiles = {
+    files: [],
+    groups: [],
+    empty: [],
+    barren: [],
+    problems: [],
+    warnings: [],
+  };
   let isTooDeep = false;
   /** By file: the folder from which its namespace is counted. Files of different ones are never synced together. */
   const roots = new Map<string, string>();
-  const isJsonManifest = async (path: string, sizeBytes: number): Promise<boolean> =>
+  const isJsonRules = async (path: string, sizeBytes: number): Promise<boolean> =>
     /\.json$/i.test(path) &&
     sizeBytes <= RULE_FILE_BYTES_MAX &&
-    JSON_MANIFEST.test(decodeText(await fileSystem.readFile(path, RULE_FILE_BYTES_MAX)));
+    JSON_RULES.test(decodeText(await fileSystem.readFile(path, RULE_FILE_BYTES_MAX)));
   /** `names`: the way to `path` from the folder that was given. */
   const visit = async (path: string, names: readonly string[]): Promise<void> => {
     const depth = names.length;
@@ -58,7 +68,7 @@ export async function readRuleFiles(
         for (const name of await fileSystem.list(path)) {
           if (!name.startsWith(".") && !isTooDeep) await visit(join(path, name), [...names, name]);
         }
-      } else if (depth > 0 && !RULE_FILE.test(path) && !(await isJsonManifest(path, sizeBytes))) {
+      } else if (depth > 0 && !RULE_FILE.test(path) && !(await isJsonRules(path, sizeBytes))) {
         found.warnings.push(`${path}: skipped: not a .yaml, .yml or .rules file`);
       } else if (sizeBytes > RULE_FILE_BYTES_MAX) {
         throw new Error(`the file is larger than ${RULE_FILE_BYTES_MAX} bytes`);
@@ -71,7 +81,11 @@ export async function readRuleFiles(
       found.problems.push(`${path}: ${errorMessage(error)}`);
     }
   };
-  for (const path of paths) await visit(path, []);
+  for (const path of paths) {
+    const before = found.files.length + found.problems.length;
+    await visit(path, []);
+    if (found.files.length + found.problems.length === before) found.barren.push(path);
+  }
   const repeated = (): LocalGroup[][] =>
     [...Map.groupBy(found.groups, (one) => roots.get(one.file) + groupKey(one)).values()].filter(
       (same) => same.length > 1,

@@ -1,7 +1,10 @@
-/** `muninn tool rules`: checks and tests rule files, makes a tenant's rules match a folder, and backfills. */
+/** `muninn tool rules`: checks and tests rule files, syncs a folder to a tenant, and backfills. */
+import { resolve } from "node:path";
 import { RE2JS } from "re2js";
+import { pushAll } from "../../../base/arrays.ts";
 import { errorMessage } from "../../../base/errors.ts";
 import { withGroupsExpanded } from "../../../query/experiments.ts";
+import { NAME_BYTES_MAX, OWNER_BYTES_MAX } from "../../../ruler/api/config-protocol.ts";
 import type { BackfillRequest } from "../../../ruler/backfill/protocol.ts";
 import { printRuleGroup } from "../../../ruler/rules/print.ts";
 import type { ValidationOptions } from "../../../ruler/rules/validate.ts";
@@ -11,6 +14,7 @@ import { parseFlags, verbOf } from "../words.ts";
 import { Backfill } from "./backfill.ts";
 import { groupTitle, type PlacedGroup, type RuleFiles, readRuleFiles } from "./rule-files.ts";
 import { RulesClient } from "./rules-client.ts";
+import { serverProblems } from "./server-problems.ts";
 import { syncRules } from "./sync.ts";
 
 export const RULES_HELP: string = `Usage: muninn tool rules check PATH... [flags]
@@ -20,7 +24,7 @@ export const RULES_HELP: string = `Usage: muninn tool rules check PATH... [flags
 
   check      validate rule files, or folders of them, without a server
   test       run unit tests of rules, in promtool's format, without a server
-  sync       create, update and delete a tenant's groups until they match the folder
+  sync       store a folder's groups in a tenant, and delete those that were removed from the folder
   backfill   evaluate a group's recording rules over a past range and store the results
 
 A file's namespace is its "namespace" key, or else its path in the folder without the extension.
@@ -29,6 +33,10 @@ have the same group, it is NAMESPACE/NAME, or SUBFOLDER/NAME for one without a n
 
   --name-validation-scheme=utf8|legacy
   --experimental-functions=LIST   experimental PromQL functions that are allowed, or all
+
+For check, which cannot know the tenant's quotas (sync --dry-run asks the server):
+  --tenant-federation  the server allows source_tenants
+  --object-storage     the server keeps rules in S3, Azure or GCS, which take longer names than a directory
 
 For test:
   --run=REGEXP         only the tests whose name matches; may be repeated
@@ -41,14 +49,16 @@ For sync and backfill:
   --tenant=ID          the tenant, if multi-tenancy is on
   --url=URL            HTTP address of a ruler (or MUNINN_URL; default ${DEFAULT_URL})
   --prometheus-prefix=PATH   default /prometheus
-  --dry-run            print the changes without making them
+  --dry-run            let the server check the changes, and print them without making them
   --token-file=PATH    a token with the scope rules, for backfill also write (or MUNINN_TOKEN, the token itself)
   --user=NAME          send it as this user's password (or MUNINN_USER)
   --ca-file=PATH, --cert-file=PATH, --key-file=PATH   for TLS
 
 For sync:
   --namespace=NAME     sync only this namespace; may be repeated
-  --allow-empty        let an empty folder, file or group delete groups
+  --owner=NAME         stored with each group; a sync deletes only groups of its owner (default: the folder's full path)
+  --prune              also delete groups of other owners, and those stored through the API
+  --allow-empty        accept a folder or namespace without rules, and let an empty file or group delete groups
 
 For backfill:
   --namespace=NAME, --group=NAME   the stored group, or one of the file's groups
@@ -97,6 +107,8 @@ const SERVER_FLAGS = {
 const SYNC_FLAGS = {
   ...SERVER_FLAGS,
   namespace: { type: "string", multiple: true },
+  owner: { type: "string" },
+  prune: { type: "boolean", default: false },
   "allow-empty": { type: "boolean", default: false },
 } as const;
 
@@ -111,6 +123,8 @@ const BACKFILL_FLAGS = {
   "allow-expired": { type: "boolean", default: false },
   "state-file": { type: "string" },
 } as const;
+
+const SUBJECTS = ["tenant", "url", "namespace", "group"];
 
 interface ServerValues {
   readonly tenant?: string | undefined;
@@ -135,14 +149,24 @@ export async function rulesTool(
 async function check(args: string[], machine: CommandMachine): Promise<ExitCode> {
   const { values, positionals } = parseFlags({
     args,
-    options: CHECK_FLAGS,
+    options: {
+      ...CHECK_FLAGS,
+      "tenant-federation": { type: "boolean", default: false },
+      "object-storage": { type: "boolean", default: false },
+    },
     allowPositionals: true,
   });
   if (positionals.length === 0) throw new CommandError(`nothing to check\n\n${RULES_HELP}`);
   const found = await readRuleFiles(positionals, machine.fileSystem, validationOptions(values));
   warn(found, machine);
   const { files, groups, problems } = found;
-  if (files.length + problems.length === 0) problems.push("no rule files were found");
+  for (const path of found.barren) problems.push(`${path}: no rule files were found`);
+  const settings = {
+    ...validationOptions(values),
+    federationEnabled: values["tenant-federation"],
+    nameBytesMax: NAME_BYTES_MAX[values["object-storage"] ? "s3" : "filesystem"],
+  };
+  pushAll(problems, serverProblems(groups, settings));
   for (const problem of problems) machine.out(problem);
   if (problems.length > 0) return EXIT.refused;
   const rules = groups.reduce((sum, { group }) => sum + group.rules.length, 0);
@@ -186,7 +210,10 @@ function namePattern(patterns: readonly string[]): RE2JS {
 }
 
 async function sync(args: string[], machine: CommandMachine): Promise<ExitCode> {
-  const { values, positionals } = parseFlags({ args, options: SYNC_FLAGS, allowPositionals: true });
+  const { values, positionals } = parseFlags(
+    { args, options: SYNC_FLAGS, allowPositionals: true },
+    SUBJECTS,
+  );
   const [folder, more] = positionals;
   if (folder === undefined || more !== undefined) {
     throw new CommandError(`sync takes one folder\n\n${RULES_HELP}`);
@@ -199,6 +226,10 @@ async function sync(args: string[], machine: CommandMachine): Promise<ExitCode> 
       `${folder} is not a folder; to sync one file, give its folder and --namespace`,
     );
   }
+  const { owner = resolve(folder) } = values;
+  if (owner === "" || Buffer.byteLength(owner) > OWNER_BYTES_MAX) {
+    throw new CommandError(`--owner must have 1 to ${OWNER_BYTES_MAX} bytes`);
+  }
   const client = new RulesClient(
     apiUrl(values, machine),
     values.tenant,
@@ -206,18 +237,22 @@ async function sync(args: string[], machine: CommandMachine): Promise<ExitCode> 
   );
   const found = await readRuleFiles([folder], machine.fileSystem, validationOptions(values));
   warn(found, machine);
+  // The server's settings are left to the server.
+  const widest = { federationEnabled: true, nameBytesMax: NAME_BYTES_MAX.s3 };
+  const chosen = found.groups.filter((one) => values.namespace?.includes(one.namespace) ?? true);
+  pushAll(found.problems, serverProblems(chosen, { ...validationOptions(values), ...widest }));
   if (found.problems.length > 0) {
     for (const problem of found.problems) machine.err(problem);
     machine.err("Nothing was changed.");
     return EXIT.refused;
   }
-  const { namespace: namespaces, "dry-run": dryRun, "allow-empty": allowEmpty } = values;
-  return await syncRules(found, client, { namespaces, dryRun, allowEmpty }, machine);
+  const { namespace: namespaces, prune, "dry-run": dryRun, "allow-empty": allowEmpty } = values;
+  return await syncRules(found, client, { namespaces, owner, prune, dryRun, allowEmpty }, machine);
 }
 
 async function backfill(args: string[], machine: CommandMachine): Promise<ExitCode> {
   const flags = { args, options: BACKFILL_FLAGS, allowPositionals: true } as const;
-  const { values, positionals } = parseFlags(flags);
+  const { values, positionals } = parseFlags(flags, SUBJECTS);
   const { namespace, group, start, end, tenant } = values;
   if (start === undefined) throw new CommandError(`backfill needs --start\n\n${RULES_HELP}`);
   for (const [flag, time = ""] of [
@@ -234,6 +269,7 @@ async function backfill(args: string[], machine: CommandMachine): Promise<ExitCo
   let subject: Pick<BackfillRequest, "namespace" | "group" | "definition">;
   if (positionals.length > 0) {
     const found = await readRuleFiles(positionals, machine.fileSystem, validationOptions(values));
+    warn(found, machine);
     for (const problem of found.problems) machine.err(problem);
     if (found.problems.length > 0) return EXIT.refused;
     const one = chosenGroup(found, namespace, group);

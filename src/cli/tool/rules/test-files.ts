@@ -46,8 +46,10 @@ export async function testFiles(
     if (problems.length > 0) machine.out(`FAILED ${file}: no test could run`);
     else if (failed.length > 0)
       machine.out(`FAILED ${file}: ${failed.length} of ${tests.length} tests`);
+    else if (tests.length === 0) machine.out(`SKIPPED ${file}: no test matches --run`);
     else machine.out(`SUCCESS ${file}: ${tests.length} ${tests.length === 1 ? "test" : "tests"}`);
   }
+  if (results.every(({ tests }) => tests.length === 0)) status = EXIT.refused;
   if (options.junitFile !== undefined) {
     await machine.fileSystem
       .writeFileAtomic(options.junitFile, Buffer.from(junitXml(results)))
@@ -87,7 +89,7 @@ async function testFile(
   for (const pattern of file.ruleFiles) {
     try {
       const found = await glob(dirname(path), pattern, fileSystem);
-      if (found.length === 0) warn(`${path}: no rule file matches ${quoted(pattern)}`);
+      if (found.length === 0) problems.push(`${path}: no rule file matches ${quoted(pattern)}`);
       for (const one of found) ruleFiles.add(one);
     } catch (error) {
       problems.push(`${path}: rule_files: ${quoted(pattern)}: ${errorMessage(error)}`);
@@ -96,8 +98,7 @@ async function testFile(
   const chosen = [...file.tests.entries()].filter(
     ([, { name }]) => options.run?.test(name) ?? true,
   );
-  if (chosen.length === 0 && options.run !== undefined) warn(`${path}: no test matches --run`);
-  // As in promtool, faulty rules fail only a file that has a test to run.
+  if (file.tests.length === 0) problems.push(`${path}: the file has no tests`);
   if (chosen.length === 0) return result;
   const groups: RuleGroup[] = [];
   for (const fileName of ruleFiles) {
@@ -118,7 +119,14 @@ async function testFile(
     delayedNameRemoval,
     parseOptions: rules.parseOptions,
   };
+  const alertNames = new Set(
+    groups.flatMap(({ rules }) => rules.flatMap((one) => (one.kind === "alert" ? one.name : []))),
+  );
   for (const [at, test] of chosen) {
+    for (const { alertName, place } of test.alertCases) {
+      if (alertName !== "" && !alertNames.has(alertName))
+        warn(`${place}: no rule file has the alert ${quoted(alertName)}, so it can never fire`);
+    }
     const name = test.name || `unnamed#${at}`;
     if (options.debug) err(`Series of test ${quoted(name)}, as value@seconds:`);
     const debug = options.debug ? err : undefined;
