@@ -20,10 +20,19 @@ export function mayBeFromSidecar(source: string): boolean {
   return source === SIDECAR || source === COMPACTOR_OF_UPLOADS;
 }
 
+/**
+ * Whether the block has only a part of its time range, so that its end says nothing of how far the head was cut. Prometheus 3.17
+ * has the hints `from-out-of-order`, `from-stale-series` and `from-selected-series`. The last two may end in the future.
+ */
+export function isPartialCut({ compaction }: Pick<BlockMeta, "compaction">): boolean {
+  return compaction.hints?.some((hint) => hint.startsWith("from-")) === true;
+}
+
 /** Where the sidecar's in-order blocks among its ancestors end, if the block itself ends later; 0: there are none. */
 export function hintedShippedUntilMs({
   compaction,
 }: Pick<BlockMeta, "compaction">): number | undefined {
+  if (isPartialCut({ compaction })) return 0;
   const hint = compaction.hints?.find((one) => one.startsWith(SHIPPED_HINT));
   const untilMs = hint === undefined ? undefined : Number(hint.slice(SHIPPED_HINT.length));
   return untilMs === undefined || Number.isSafeInteger(untilMs) ? untilMs : 0;
@@ -43,8 +52,7 @@ export function withShippedUntil<Block extends Pick<BlockMeta, "compaction" | "m
 }
 
 function shippedUntilMs(block: BlockMeta): number {
-  const isOutOfOrder = block.compaction.hints?.includes(OUT_OF_ORDER_HINT) ?? false;
-  if (isOutOfOrder || !mayBeFromSidecar(block.thanos?.source ?? "")) return 0;
+  if (!mayBeFromSidecar(block.thanos?.source ?? "")) return 0;
   return hintedShippedUntilMs(block) ?? block.maxTimeMs;
 }
 

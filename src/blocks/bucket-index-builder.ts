@@ -349,7 +349,7 @@ function indexedBlock(meta: BlockMeta, uploadedAtMs: number): IndexedBlock {
   const labels = thanos?.labels ?? {};
   const raw = copyOf({ compaction });
   const isHinted = compaction.hints?.includes(OUT_OF_ORDER_HINT) ?? false;
-  const shippedUntilMs = hintedShippedUntilMs({ compaction });
+  const shippedUntilMs = isHinted ? undefined : hintedShippedUntilMs({ compaction });
   const segments = thanos?.files.filter(({ path }) => path.startsWith(`${CHUNKS_DIRECTORY}/`));
   return {
     ulid,

@@ -4,6 +4,7 @@
  */
 import { maxOf, minOf } from "../base/arrays.ts";
 import type { BlockMeta } from "../tsdb/block/block-meta.ts";
+import { isPartialCut } from "./block-source.ts";
 
 /** Of blocks that are gone. One run of compactions replaces about a dozen. */
 const GONE_MAX = 64;
@@ -11,13 +12,25 @@ const GONE_MAX = 64;
 export class ShippedParts {
   /** Oldest first. */
   readonly #metas = new Map<string, BlockMeta>();
+  readonly #partial = new WeakSet<BlockMeta>();
 
   has(ulid: string): boolean {
     return this.#metas.has(ulid);
   }
 
   add(meta: BlockMeta): void {
+    const last = (meta.compaction.parents ?? []).filter(
+      ({ ulid, maxTimeMs }) => maxTimeMs >= meta.maxTimeMs && this.has(ulid),
+    );
+    const endsWithPartial = last.length > 0 && last.every(({ ulid }) => this.isPartial(ulid));
+    if (isPartialCut(meta) || endsWithPartial) this.#partial.add(meta);
     this.#metas.set(meta.ulid, meta);
+  }
+
+  /** As `isPartialCut`. Before 3.14, Prometheus drops the hint when it merges blocks, so a block's parents count too. */
+  isPartial(ulid: string): boolean {
+    const meta = this.#metas.get(ulid);
+    return meta !== undefined && this.#partial.has(meta);
   }
 
   /** Forgets the least recently present blocks. */

@@ -12,7 +12,7 @@ import type { Bucket } from "../objstore/bucket.ts";
 import type { BlockFile, BlockMeta, ThanosSection } from "../tsdb/block/block-meta.ts";
 import { parseBlockMeta } from "../tsdb/block/block-meta-json.ts";
 import { formatBlockMeta } from "../tsdb/block/format-block-meta.ts";
-import { INGESTER, OUT_OF_ORDER_HINT } from "./block-source.ts";
+import { INGESTER, isPartialCut } from "./block-source.ts";
 import { readListedMeta } from "./bucket-index-builder.ts";
 import { deletionEndText } from "./deletions/pending-writes.ts";
 import { deletionOfBackfill, warnOfReturningSeries } from "./deletions/returning-series.ts";
@@ -106,7 +106,8 @@ export class Shipper {
     let untilMs = 0;
     for (const ulid of this.#shipped ?? (await this.#read())) {
       const meta = await this.#readMeta(ulid).catch(() => undefined);
-      if (meta !== undefined && isProgress(meta, nowMs))
+      // A block that ends in the future says nothing of how far uploads have come.
+      if (meta !== undefined && meta.maxTimeMs <= nowMs && !this.#isPartial(meta))
         untilMs = Math.max(untilMs, meta.maxTimeMs);
     }
     return untilMs;
@@ -168,17 +169,19 @@ export class Shipper {
 
   /**
    * Whether the block has a backfill that a pending series deletion would delete. Prometheus merges a backfill with the blocks that
-   * it overlaps within a minute, so the result waits too. Prometheus' own blocks end after the uploaded ones, or are marked as out of
-   * order. They have the samples that the request means, and do not wait.
+   * it overlaps within a minute, so the result waits too. Prometheus' own blocks end after the uploaded ones, or are marked as
+   * partial. They have the samples that the request means, and do not wait.
    */
   async #mustWait(
     meta: BlockMeta,
-    shippedParents: readonly Pick<BlockMeta, "maxTimeMs">[],
+    shippedParents: readonly Pick<BlockMeta, "ulid" | "maxTimeMs">[],
   ): Promise<boolean> {
     const { tenant, directory, source } = this.#options;
-    const { ulid, compaction, maxTimeMs } = meta;
-    if (source === INGESTER || compaction.hints?.includes(OUT_OF_ORDER_HINT)) return false;
-    const endsWithParent = shippedParents.some((parent) => parent.maxTimeMs >= maxTimeMs);
+    const { ulid, maxTimeMs } = meta;
+    if (source === INGESTER || isPartialCut(meta)) return false;
+    const endsWithParent = shippedParents.some(
+      (parent) => parent.maxTimeMs >= maxTimeMs && !this.#parts?.isPartial(parent.ulid),
+    );
     if (!endsWithParent && maxTimeMs > (await this.shippedUntilMs())) return false;
     const thanos = await this.#thanosSection(meta);
     const upload = { tenant, directory: `${directory}/${ulid}`, meta: { ...meta, thanos } };
@@ -201,6 +204,10 @@ export class Shipper {
     }
     this.#waiting.add(ulid);
     return true;
+  }
+
+  #isPartial(meta: BlockMeta): boolean {
+    return isPartialCut(meta) || this.#parts?.isPartial(meta.ulid) === true;
   }
 
   /** Other programs may leave out `stats`. */
@@ -350,11 +357,6 @@ function isMadeOf(
 
 function isSame(left: ReadonlySet<string>, right: ReadonlySet<string>): boolean {
   return left.size === right.size && [...left].every((ulid) => right.has(ulid));
-}
-
-/** A block that is out of order or ends in the future says nothing of how far uploads have come. */
-function isProgress({ compaction, maxTimeMs }: BlockMeta, nowMs: number): boolean {
-  return maxTimeMs <= nowMs && compaction.hints?.includes(OUT_OF_ORDER_HINT) !== true;
 }
 
 async function readIfThere(files: FileSystem, path: string): Promise<Uint8Array | undefined> {

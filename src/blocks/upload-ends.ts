@@ -117,7 +117,7 @@ function sinceOf({ earlySinceMs }: UploadEnd): number {
   return earlySinceMs ?? Number.MAX_SAFE_INTEGER;
 }
 
-/** An out-of-order block says nothing of how far uploads have come. */
+/** An out-of-order block says nothing of how far uploads have come. Other partial blocks have a `shippedUntilMs` of 0. */
 function endsOf(blocks: readonly IndexedBlock[]): UploadEnd[] {
   return blocks
     .filter((one) => mayBeFromSidecar(one.source) && !one.isOutOfOrder)

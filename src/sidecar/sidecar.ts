@@ -16,6 +16,7 @@ import { type Clock, every, type Timer } from "../base/clock.ts";
 import { within } from "../base/deadline.ts";
 import { errorMessage, OpError } from "../base/errors.ts";
 import { TimeSlicer } from "../base/time-slicer.ts";
+import { isPartialCut } from "../blocks/block-source.ts";
 import { Shipper } from "../blocks/shipper.ts";
 import type { Bucket } from "../objstore/bucket.ts";
 import type { ExemplarMetadataReads } from "../rpc/exemplars-metadata.ts";
@@ -287,7 +288,10 @@ export class Sidecar {
     return labelled.standing;
   }
 
-  async #beforeUpload(labelled: Labelled, meta: BlockMeta): Promise<void> {
+  async #beforeUpload(labelled: Labelled, block: BlockMeta): Promise<void> {
+    // A block of stale series ends with the head's current range, which has no samples after now.
+    const maxTimeMs = Math.min(block.maxTimeMs, this.#deps.clock.nowMs());
+    const meta = isPartialCut(block) ? { ...block, maxTimeMs } : block;
     const standing = await this.#claim(labelled, meta.maxTimeMs);
     this.#checkNotRefused(standing);
     if (labelled !== this.#labelled) throw new Error("the external labels have just changed");

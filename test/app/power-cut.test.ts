@@ -131,7 +131,10 @@ test("a power cut of all three members loses nothing, and queries do not warn [s
     await during(clock, Promise.all(members.map(({ app }) => app.start())));
     return members;
   };
-  const first = await boot(before, [1, 2, 3].map(() => new MemoryFileSystem()));
+  const first = await boot(
+    before,
+    [1, 2, 3].map(() => new MemoryFileSystem()),
+  );
   await before.clock.advance(5000);
   for (let count = 0; count < 20; count++) await first[count % 3]?.push();
   const disks = first.map(({ disk }) => disk.crash(UNLUCKY));
