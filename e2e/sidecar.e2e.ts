@@ -92,7 +92,8 @@ test("a querier beside the sidecar has the samples of the last minutes too", {
     folder: folder.path,
     scrapeIntervalMs: 1000,
     targets: {},
-    externalLabels: { replica: "1" },
+    // The series of HTTP requests have a `handler` of their own.
+    externalLabels: { replica: "1", handler: "none" },
   });
   await using muninn = await Muninn.start({
     dataDirectory: join(folder.path, "muninn"),
@@ -122,8 +123,26 @@ test("a querier beside the sidecar has the samples of the last minutes too", {
   assert.deepEqual(values(found), values(expected));
   assert.deepEqual(await ours.get("label/replica/values", {}), ["1"]);
   assert.deepEqual(await ours.get("series", { "match[]": "up" }), [
-    { __name__: "up", instance: new URL(prometheus.url).host, job: "prometheus", replica: "1" },
+    {
+      __name__: "up",
+      handler: "none",
+      instance: new URL(prometheus.url).host,
+      job: "prometheus",
+      replica: "1",
+    },
   ]);
+  const requests = "prometheus_http_requests_total";
+  for (const [own, same] of [
+    [`${requests}[5m]`, `${requests}[5m]`],
+    [`${requests}{handler="/metrics"}[5m]`, `${requests}{handler="/metrics"}[5m]`],
+    ['{__name__=~"up|prometheus_http_requests_total",handler="none"}[5m]', "up[5m]"],
+  ] as const) {
+    const wanted = values(await theirs.samples(same, timeMs));
+    assert.notDeepEqual(wanted, []);
+    assert.deepEqual(values(await ours.samples(own, timeMs)), wanted, own);
+  }
+  const handlers = new Set((await ours.get("label/handler/values", {})) as string[]);
+  assert.ok(handlers.has("none") && handlers.has("/metrics"));
   const others = new Api(`${muninn.url}/prometheus`, "team-b");
   assert.deepEqual(await others.samples(query, timeMs), new Map());
 });

@@ -10,6 +10,7 @@ import { type ReplicaState, stateOf } from "./state.ts";
 const LABELS_BYTES_MAX = 512;
 
 const labelRecord = z.record(z.string(), z.string());
+const names = z.array(z.string());
 
 /** Labels that do not fit are omitted: queriers use them only to skip sidecars that cannot match. */
 export function sidecarState(source: SidecarSource): ReplicaState {
@@ -18,11 +19,13 @@ export function sidecarState(source: SidecarSource): ReplicaState {
     const sizeBytes = Buffer.byteLength(JSON.stringify([...fitting, label]));
     if (sizeBytes <= LABELS_BYTES_MAX) fitting.push(label);
   }
+  const shared = fitting.map(([name]) => name).filter((name) => source.sharedNames?.includes(name));
   return {
     tenant: source.tenant,
     sourceId: source.sourceId,
     labelSet: source.labelSet,
     labelsJson: JSON.stringify(Object.fromEntries(fitting)),
+    sharedNamesJson: shared.length > 0 ? JSON.stringify(shared) : undefined,
     claim: source.isRefused ? "refused" : source.claimedAtMs,
     dataSinceMs: source.dataSinceMs,
     shippedUntilMs: source.shippedUntilMs,
@@ -34,11 +37,16 @@ export function sidecarState(source: SidecarSource): ReplicaState {
 export function sourceOf(instance: Pick<Instance, "id" | "metadata">): SidecarSource {
   const { tenant, sourceId, labelSet, labelsJson, claim, dataSinceMs, shippedUntilMs, earlier } =
     stateOf(instance);
+  const { sharedNamesJson } = stateOf(instance);
+  const labels = labelsIn(labelsJson ?? "{}");
   return {
     tenant: tenant ?? "",
     sourceId: sourceId ?? instance.id,
     labelSet: labelSet ?? instance.id,
-    labels: labelsIn(labelsJson ?? "{}"),
+    labels,
+    ...(sharedNamesJson !== undefined && {
+      sharedNames: names.safeParse(tryParseJson(sharedNamesJson)).data ?? Object.keys(labels),
+    }),
     claimedAtMs: typeof claim === "number" ? claim : 0,
     isRefused: claim === "refused",
     dataSinceMs: dataSinceMs ?? 0,

@@ -16,6 +16,8 @@ export interface SidecarSource {
   readonly labelSet: string;
   /** Its external labels; in a ring entry, as many as fit. */
   readonly labels: LabelRecord;
+  /** The names in `labels` that some of its series have too, with values of their own. */
+  readonly sharedNames?: readonly string[] | undefined;
   /**
    * When it claimed its label set; 0 if the bucket was unavailable. Queries read the latest
    * claimant.

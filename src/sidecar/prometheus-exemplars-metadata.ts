@@ -10,7 +10,8 @@ import {
   type MetadataRequest,
 } from "../rpc/exemplars-metadata.ts";
 import type { LabelRecord } from "../rpc/sidecar.ts";
-import { requestLeft, withoutEmpty } from "../storage/external-labels.ts";
+import { withoutEmpty } from "../storage/external-labels.ts";
+import { storedRequest } from "../storage/external-matchers.ts";
 import { BatchWriter } from "../wire/exemplar-metadata-batch.ts";
 import type { Prometheus } from "./prometheus.ts";
 import { selectorOf } from "./selectors.ts";
@@ -36,7 +37,7 @@ export async function readExemplars(
   request: ExemplarsRequest & { readonly budget?: RequestBudget | undefined },
 ): Promise<Uint8Array> {
   const external = withoutEmpty(given);
-  const left = requestLeft(request, external);
+  const left = storedRequest(request, external);
   if (left === undefined) return new Uint8Array(0);
   const parameters = new URLSearchParams({
     query: left.matcherSets.map(selectorOf).join(" or "),
@@ -59,7 +60,7 @@ function* batchOf(
   for (const { seriesLabels, exemplars } of found) {
     count += exemplars.length;
     checkExemplarCount(count, exemplarsMax);
-    const series = packLabels(withLabels([], { ...seriesLabels, ...external }));
+    const series = packLabels(withLabels([], { ...external, ...seriesLabels }));
     for (const { labels, value, timestamp } of exemplars) {
       yield;
       batch.exemplar({

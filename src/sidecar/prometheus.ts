@@ -13,7 +13,8 @@ import { withoutOwnLabels } from "../blocks/own-labels.ts";
 import type { Labels } from "../model/labels.ts";
 import type { Matcher } from "../model/matchers.ts";
 import { type EncodedSeriesSet, emptySeriesSet } from "../storage/encoded-series.ts";
-import type { SeriesStore } from "../storage/external-labels.ts";
+import { type SeriesStore, withExternalLabels } from "../storage/external-labels.ts";
+import type { LabelRecord } from "../storage/external-matchers.ts";
 import type {
   LabelsRequest,
   MatchRequest,
@@ -95,7 +96,36 @@ export class Prometheus implements SeriesStore {
     return labels;
   }
 
-  async select(request: SelectRequest): Promise<EncodedSeriesSet> {
+  /** Its series with these external labels, even if it has just been given others. */
+  under(labels: LabelRecord): SeriesStore {
+    const store: SeriesStore = {
+      select: (request) => this.select(request, labels),
+      series: (request) => this.series(request),
+      labelNames: (request) => this.labelNames(request),
+      labelValues: (name, request) => this.labelValues(name, request),
+    };
+    return withExternalLabels(store, labels);
+  }
+
+  /**
+   * The labels to take out of a remote read. If no series has an expected value, each has its own or the configuration has changed.
+   * A new external value must not pass for the series' own, or queries would count the uploaded samples twice.
+   */
+  async #unwanted(
+    answer: readonly ReadSeries[],
+    expected: LabelRecord,
+  ): Promise<ReadonlyMap<string, string>> {
+    const isFound = ([name, value]: [string, string]): boolean =>
+      answer.some(({ labels }) => labels.some((one) => one.name === name && one.value === value));
+    if (answer.length === 0 || Object.entries(expected).every(isFound)) return this.#ignored;
+    const current = Object.entries(await this.externalLabels());
+    return new Map([
+      ...this.#ignored,
+      ...current.filter(([name, value]) => expected[name] !== value),
+    ]);
+  }
+
+  async select(request: SelectRequest, expected: LabelRecord = {}): Promise<EncodedSeriesSet> {
     const { matchers, minTimeMs, maxTimeMs, limits, shard, signal, budget } = request;
     // Prometheus would take this matcher for satisfied by its external label.
     const isIgnored = ({ type, name, value }: Matcher): boolean =>
@@ -123,7 +153,8 @@ export class Prometheus implements SeriesStore {
     });
     const frames = decodeReadAnswerInSteps(response);
     const answer = await this.#parsed("read", response.length, frames, request);
-    const set = await perform(readSeriesSet(answer, limits, this.#ignored), budget);
+    const unwanted = await this.#unwanted(answer, expected);
+    const set = await perform(readSeriesSet(answer, limits, unwanted), budget);
     return await perform(onlyShard(set, shard), budget);
   }
 

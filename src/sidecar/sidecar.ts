@@ -27,7 +27,7 @@ import {
   type SidecarSource,
   sidecarId,
 } from "../rpc/sidecar.ts";
-import { type SeriesStore, withExternalLabels } from "../storage/external-labels.ts";
+import type { SeriesStore } from "../storage/external-labels.ts";
 import type { HttpByteClient, HttpClient } from "../sys/http-client.ts";
 import type { BlockMeta } from "../tsdb/block/block-meta.ts";
 import { claimLabels, type Standing } from "./label-claim.ts";
@@ -66,6 +66,8 @@ interface Labelled {
   readonly sourceId: string;
   readonly shipper: Shipper;
   readonly history: LabelHistory;
+  /** As Prometheus last said. Until then any name may be shared. */
+  sharedNames: readonly string[];
   /** As the bucket last said; undefined: it has not answered yet. */
   standing: Standing | undefined;
   /** The request to the bucket that is under way. */
@@ -122,7 +124,7 @@ export class Sidecar {
   readonly reads: SidecarReads = (instanceId) => {
     const slicer = this.#slicer;
     const store = (tenant: string): SeriesStore =>
-      withExternalLabels(this.#prometheus, this.#labelsFor(instanceId, tenant));
+      this.#prometheus.under(this.#labelsFor(instanceId, tenant));
     return {
       select: (tenant, request) =>
         slicer.within(tenant, request, async (own) => await store(tenant).select(own)),
@@ -234,16 +236,17 @@ export class Sidecar {
 
   async #refreshNow(): Promise<Labelled> {
     const labelled = await this.#readLabels();
-    await this.#renew(labelled);
+    await Promise.all([this.#renew(labelled), this.#readSharedNames(labelled)]);
     const shippedUntilMs = await labelled.shipper.shippedUntilMs().catch(() => 0);
     this.#stopped.signal.throwIfAborted();
-    const { labels, labelSet, sourceId, standing, history } = labelled;
+    const { labels, labelSet, sharedNames, sourceId, standing, history } = labelled;
     const held = standing?.kind === "held" ? standing : undefined;
     const source: SidecarSource = {
       tenant: this.tenant,
       sourceId,
       labelSet,
       labels,
+      ...(sharedNames.length > 0 && { sharedNames }),
       claimedAtMs: held?.claimedAtMs ?? 0,
       isRefused: standing?.kind === "refused",
       dataSinceMs: held?.dataSinceMs ?? 0,
@@ -255,6 +258,14 @@ export class Sidecar {
     await this.#deps.entry.publish(source);
     this.#hasEntered = true;
     return labelled;
+  }
+
+  /** Queriers skip this sidecar by an external label only while no series has a value of its own for it. */
+  async #readSharedNames(labelled: Labelled): Promise<void> {
+    const always = { matcherSets: [], minTimeMs: 0, maxTimeMs: Infinity, limit: 0 };
+    // `#readLabels` logs an outage, during which the last answer holds.
+    const stored = await this.#prometheus.labelNames(always).catch(() => labelled.sharedNames);
+    labelled.sharedNames = Object.keys(labelled.labels).filter((name) => stored.includes(name));
   }
 
   /** Without an answer the last standing holds for queries. An upload asks again, and needs one. */
@@ -328,8 +339,8 @@ export class Sidecar {
         beforeUpload: (_tenant, _ulid, meta) => this.#beforeUpload(labelled, meta),
       },
     );
-    const unclaimed = { standing: undefined, claiming: undefined };
-    const labelled: Labelled = { labels, labelSet, sourceId, shipper, history, ...unclaimed };
+    const unasked = { sharedNames: Object.keys(labels), standing: undefined, claiming: undefined };
+    const labelled: Labelled = { labels, labelSet, sourceId, shipper, history, ...unasked };
     this.#labelled = labelled;
     return labelled;
   }

@@ -1,18 +1,23 @@
 /**
- * The external labels of a block (those that a Prometheus gives to all that it sends away) belong to each of its series and are not in its
- * index, nor in what Prometheus itself answers. Here both answer as if they were. Where a series has such a label itself, the external one counts, as in Thanos,
- * and series that differ in nothing else become one.
+ * Adds external labels to the series of a block or a Prometheus, which do not store them. A series' own label of the same name wins,
+ * as in remote write.
  */
 
 import { compareText } from "../base/text-order.ts";
 import { perform, type Work } from "../base/work.ts";
-import { compileMatcher } from "../model/compiled-matcher.ts";
 import { formatLabelName } from "../model/labels.ts";
 import type { Matcher } from "../model/matchers.ts";
 import { type EncodedSeriesSet, emptySeriesSet } from "./encoded-series.ts";
+import {
+  type LabelRecord,
+  type MayStore,
+  storedMatcherSets,
+  storedRequest,
+  valueIn,
+} from "./external-matchers.ts";
 import { distinctSeries } from "./merge.ts";
-import { withEveryLabel } from "./merge-answers.ts";
-import type { LabelsRequest, MatchRequest, SelectRequest, SeriesRequest } from "./queryable.ts";
+import { mergeSelected, mergeTexts, withEveryLabel } from "./merge-answers.ts";
+import type { LabelsRequest, SelectRequest, SeriesRequest } from "./queryable.ts";
 import { onlyShard } from "./series-shard.ts";
 import { SymbolTexts } from "./symbol-texts.ts";
 import { MERGED_SERIES } from "./warnings.ts";
@@ -28,30 +33,27 @@ export interface SeriesStore {
 const STEP_SERIES = 1024;
 const LIMIT_GROWTH = 8;
 
-type LabelRecord = Readonly<Record<string, string>>;
-
-/** `mayStore`: whether a series of the store can have a label of this name. */
 export function withExternalLabels(
   store: SeriesStore,
   given: LabelRecord,
-  mayStore: (name: string) => boolean = () => true,
+  mayStore: MayStore = () => true,
 ): SeriesStore {
   const external = withoutEmpty(given);
   const names = Object.keys(external).sort(compareText);
   if (names.length === 0) return store;
   const texts = (request: LabelsRequest, ask: (left: LabelsRequest) => Promise<string[]>) => {
-    const left = requestLeft(request, external);
+    const left = storedRequest(request, external, mayStore);
     return left === undefined ? Promise.resolve([]) : ask(left);
   };
   return {
     select: async (request) => {
-      const matchers = matchersLeft(request.matchers, external);
-      if (matchers === undefined) return emptySeriesSet();
-      // The shard of a series is that of all its labels, and so is its identity where one is replaced.
+      const alternatives = storedMatcherSets(request.matchers, external, mayStore);
+      if (alternatives.length === 0) return emptySeriesSet();
+      // The shard of a series is that of all its labels, and only all of them tell whether two series become equal.
       const { shard, ...unsharded } = request;
       const needsEveryLabel = shard !== undefined || names.some(mayStore);
       const asked = needsEveryLabel ? withEveryLabel(unsharded) : unsharded;
-      const set = await store.select({ ...asked, matchers });
+      const set = await selectAll(store, asked, alternatives);
       const labelled = await perform(distinctWithLabels(set, external), request.budget);
       const own = await perform(onlyShard(labelled, shard), request.budget);
       if (labelled.seriesCount === set.seriesCount) return own;
@@ -66,12 +68,14 @@ export function withExternalLabels(
       texts(request, async (left) => {
         const value = valueIn(external, name);
         if (value === undefined) return store.labelValues(name, left);
-        // If any series is there, it has this value.
-        const found = await store.labelNames({ ...left, limit: 1 });
-        return found.length === 0 ? [] : [value];
+        const own = mayStore(name) ? await store.labelValues(name, left) : [];
+        // The external value shows if some series has no value of its own.
+        const rest = own.length === 0 ? left : withoutLabel(left, name);
+        const found = await store.labelNames({ ...rest, limit: 1 });
+        return found.length === 0 ? own : await mergeTexts([own, [value]], request);
       }),
     series: async (request) => {
-      const left = requestLeft(request, external);
+      const left = storedRequest(request, external, mayStore);
       if (left === undefined) return emptySeriesSet();
       const wanted = request.limit ?? 0;
       for (let limit = wanted; ; limit *= LIMIT_GROWTH) {
@@ -84,8 +88,28 @@ export function withExternalLabels(
   };
 }
 
+async function selectAll(
+  store: SeriesStore,
+  request: SelectRequest,
+  alternatives: readonly (readonly Matcher[])[],
+): Promise<EncodedSeriesSet> {
+  const [only] = alternatives;
+  if (only && alternatives.length === 1) return await store.select({ ...request, matchers: only });
+  // The merge frees its inputs, so they must not be lent from a cache.
+  const { onLent: _, ...owned } = request;
+  const sets: EncodedSeriesSet[] = [];
+  for (const matchers of alternatives) sets.push(await store.select({ ...owned, matchers }));
+  return await mergeSelected(sets, request);
+}
+
+function withoutLabel(request: LabelsRequest, name: string): LabelsRequest {
+  const absent: Matcher = { type: "=", name, value: "" };
+  const sets = request.matcherSets.length === 0 ? [[]] : request.matcherSets;
+  return { ...request, matcherSets: sets.map((matchers) => [...matchers, absent]) };
+}
+
 function mergedWarning(names: readonly string[]): string {
-  return `${MERGED_SERIES} (${names.map(formatLabelName).join(", ")}) were merged, keeping one sample per timestamp; rename the label in Prometheus`;
+  return `${MERGED_SERIES} add (${names.map(formatLabelName).join(", ")}) were merged, keeping one sample per timestamp; rename the label in Prometheus`;
 }
 
 /** A label with an empty value is no label. */
@@ -93,37 +117,7 @@ export function withoutEmpty(labels: LabelRecord): LabelRecord {
   return Object.fromEntries(Object.entries(labels).filter(([, value]) => value !== ""));
 }
 
-/** `constructor` is a label name too. */
-function valueIn(labels: LabelRecord, name: string): string | undefined {
-  return Object.hasOwn(labels, name) ? labels[name] : undefined;
-}
-
-/** Undefined: the external labels exclude all series. */
-export function matchersLeft(
-  matchers: readonly Matcher[],
-  external: LabelRecord,
-): readonly Matcher[] | undefined {
-  const left: Matcher[] = [];
-  for (const matcher of matchers) {
-    const value = valueIn(external, matcher.name);
-    if (value === undefined) left.push(matcher);
-    else if (!compileMatcher(matcher).matches(value)) return undefined;
-  }
-  return left;
-}
-
-export function requestLeft<Request extends MatchRequest>(
-  request: Request,
-  external: LabelRecord,
-): Request | undefined {
-  if (request.matcherSets.length === 0) return request;
-  const sets = request.matcherSets
-    .map((matchers) => matchersLeft(matchers, external))
-    .filter((matchers) => matchers !== undefined);
-  return sets.length === 0 ? undefined : { ...request, matcherSets: sets };
-}
-
-/** Series that differ only in a label that is replaced become one. */
+/** A series without a label becomes one with the series that has its external value. */
 function* distinctWithLabels(set: EncodedSeriesSet, external: LabelRecord): Work<EncodedSeriesSet> {
   const labelled = yield* addLabels(set, external);
   const pairsOf = ({ labelOffsets, seriesCount }: EncodedSeriesSet): number =>
@@ -153,9 +147,10 @@ function* addLabels(set: EncodedSeriesSet, external: LabelRecord): Work<EncodedS
     const end = set.labelOffsets[series + 1] as number;
     for (let label = set.labelOffsets[series] as number; label < end; label++) {
       const name = set.labels[2 * label] as number;
-      const { before, isReplaced } = places.of(name);
+      const { before, isExternal } = places.of(name);
       for (; next < before; next++) push(firstSymbol + 2 * next, firstSymbol + 2 * next + 1);
-      if (!isReplaced) push(name, set.labels[2 * label + 1] as number);
+      if (isExternal) next++;
+      push(name, set.labels[2 * label + 1] as number);
     }
     for (; next < added.length; next++) {
       push(firstSymbol + 2 * next, firstSymbol + 2 * next + 1);
@@ -171,23 +166,23 @@ function* addLabels(set: EncodedSeriesSet, external: LabelRecord): Work<EncodedS
   };
 }
 
-/** How many of the added labels come before one with the name of this symbol, and whether one of them replaces it. */
+/** How many of the added labels come before one with the name of this symbol, and whether one of them has that name. */
 class LabelPlaces {
   readonly #symbols: SymbolTexts;
   readonly #names: readonly string[];
-  readonly #known = new Map<number, { readonly before: number; readonly isReplaced: boolean }>();
+  readonly #known = new Map<number, { readonly before: number; readonly isExternal: boolean }>();
 
   constructor(symbols: SymbolTexts, added: readonly (readonly [string, string])[]) {
     this.#symbols = symbols;
     this.#names = added.map(([name]) => name);
   }
 
-  of(symbol: number): { readonly before: number; readonly isReplaced: boolean } {
+  of(symbol: number): { readonly before: number; readonly isExternal: boolean } {
     let place = this.#known.get(symbol);
     if (place === undefined) {
       const text = this.#symbols.text(symbol);
       const before = this.#names.filter((name) => compareText(name, text) < 0).length;
-      place = { before, isReplaced: this.#names.includes(text) };
+      place = { before, isExternal: this.#names.includes(text) };
       this.#known.set(symbol, place);
     }
     return place;

@@ -7,6 +7,7 @@ import { readTombstones } from "../../src/blocks/bucket-tombstones.ts";
 import { changeDeletions, finishDeletions } from "../../src/blocks/deletions/deletions-store.ts";
 import { createBucketId } from "../../src/blocks/ingested.ts";
 import { readShipped, Shipper, type ShipperOptions } from "../../src/blocks/shipper.ts";
+import { uploadEnds } from "../../src/blocks/upload-ends.ts";
 import { writeBlock } from "../../src/tsdb/block/block-writer.ts";
 import { formatTombstones } from "../../src/tsdb/block/tombstones.ts";
 import { MemoryLogger } from "../testkit/loggers.ts";
@@ -435,6 +436,34 @@ test("an out-of-order block does not show how far uploads have come", async () =
   await shipper.ship();
   assert.equal(await shipper.shippedUntilMs(), 10);
 });
+
+for (const hint of ["from-stale-series", "from-selected-series", "from-out-of-order"]) {
+  for (const how of ["alone", "merged with another", "merged with the ordinary block"]) {
+    test(`a deletion does not hold up the ordinary block after one ${hint}, ${how}`, async () => {
+      const port = new Port();
+      const shipper = port.shipper({ source: "sidecar", levelMax: Infinity });
+      const range = { minTimeMs: 0, maxTimeMs: 10 };
+      const deletion = { id: ulid(9), selectors: ["m"], ...range, requestedAtMs: -1 };
+      await changeDeletions(port.bucket, "t", () => [deletion]);
+      await port.write(1, { ...range, history: { hints: [hint] } });
+      assert.deepEqual(await shipper.ship(), { uploaded: 1 });
+      const { index } = await buildBucketIndex(port.bucket, "t", undefined, { nowMs: 1000 });
+      assert.deepEqual(uploadEnds(index), []);
+      // Prometheus before 3.14 drops the hint when it merges.
+      const parents = [1, 2].map((number) => ({ ulid: ulid(number), ...range }));
+      if (how !== "alone") {
+        await port.files.removeDirectory(`${DIRECTORY}/${ulid(1)}`);
+        await port.write(3, { ...range, level: 2, history: { parents } });
+        assert.deepEqual(await shipper.ship(), { uploaded: 1 });
+      }
+      assert.equal(await shipper.shippedUntilMs(), 0);
+      if (how === "merged with the ordinary block") return;
+      await port.write(4, range);
+      assert.deepEqual(await shipper.ship(), { uploaded: 1 });
+      assert.equal(await shipper.shippedUntilMs(), 10);
+    });
+  }
+}
 
 test("only an ingester's uploads are indexed as ingested", async () => {
   for (const [source, isIngested] of [

@@ -152,13 +152,13 @@ test("rules count as covering earlier ones only if they expire every series that
   );
 });
 
-/** Blocks of two sidecars, each with one series that also has a stored `site`. */
+/** Blocks of two sidecars, each with one series. That of "us" has a `site` of its own. */
 async function twoSites() {
   const tenant = new TestTenant();
   const chunks = cutChunks(columnsOf([[START_MS, 1]]));
   for (const site of ["eu", "us"]) {
     await tenant.upload(
-      [{ labels: { __name__: "m", site: "stored" }, chunks }],
+      [{ labels: { __name__: "m", ...(site === "us" && { site: "stored" }) }, chunks }],
       { fromMs: 0, toMs: HOUR_MS },
       { site },
     );
@@ -173,10 +173,10 @@ async function twoSites() {
 
 for (const [selector, left] of [
   ['m{site!="eu"}', ["eu"]],
-  ['m{site="us"}', ["eu"]],
+  ['m{site="us"}', ["eu", "us"]],
   ['{site=~"e.*"}', ["us"]],
   ['m{site=""}', ["eu", "us"]],
-  ['m{site="stored"}', ["eu", "us"]],
+  ['m{site="stored"}', ["eu"]],
 ] as const) {
   test(`deletions and series retention see external labels: ${selector} [slow]`, async () => {
     const [deleted, expired] = [await twoSites(), await twoSites()];
@@ -213,12 +213,12 @@ for (const [selector, left] of [
 
 test("a deletion that an earlier release applied without external labels is applied again", async () => {
   const { tenant, sites } = await twoSites();
-  await deleteSeries(tenant, 'm{site="us"}', 0, DAY_MS);
+  await deleteSeries(tenant, 'm{site="eu"}', 0, DAY_MS);
   for (const { ulid } of await tenant.blocks()) {
     await editMeta(tenant, ulid, (meta) => {
       meta.compaction.hints = [`muninn:without:${"0".repeat(26)}`];
     });
   }
   await settle(tenant);
-  assert.deepEqual(await sites(), ["eu"]);
+  assert.deepEqual(await sites(), ["us"]);
 });

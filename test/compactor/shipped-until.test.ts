@@ -52,6 +52,8 @@ test("the index tells where a sidecar's uploads end in a merged block", async ()
     [merged(block(2, "sidecar"), late), 2],
     [merged(block(2, "sidecar"), block(4, "receive")), 2],
     [merged(block(2, "upload")), 0],
+    [merged(block(2, "sidecar"), block(4, "sidecar", ["from-stale-series"])), 2],
+    [merged(block(4, "sidecar", ["from-selected-series"])), 0],
     [merged(merged(block(2, "sidecar"), late)), 2],
     [merged(merged(block(2, "sidecar"), late), block(4, "sidecar")), 4],
     [merged(merged(block(2, "sidecar"), late), block(8, "sidecar")), undefined],

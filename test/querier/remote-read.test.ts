@@ -194,7 +194,9 @@ test("a result with a warning fails, since the protocol cannot carry one", async
 
 test("series that an external label makes equal are returned as one", async () => {
   const stored = new MemoryQueryable({
-    t: ["a", "b"].map((site, i) => testSeries({ site }, 1000 + i, 1000, [1])),
+    t: [{ job: "a" }, { job: "a", site: "eu" }].map((one, i) =>
+      testSeries(one, 1000 + i, 1000, [1]),
+    ),
   });
   const source = new Source();
   const store = {

@@ -29,6 +29,7 @@ class MemoryPrometheus implements HttpClient, HttpByteClient {
   isUp = true;
   /** Of its first sample. */
   sinceMs = 0;
+  labelNames = ["__name__"];
   readonly asked: string[] = [];
 
   exchange(): Promise<HttpBytes> {
@@ -40,7 +41,7 @@ class MemoryPrometheus implements HttpClient, HttpByteClient {
     if (!this.isUp) throw new Error("connect ECONNREFUSED");
     const { pathname, searchParams } = new URL(url);
     if (pathname.endsWith("/labels")) {
-      const data = Number(searchParams.get("end")) * 1000 >= this.sinceMs ? ["__name__"] : [];
+      const data = Number(searchParams.get("end")) * 1000 >= this.sinceMs ? this.labelNames : [];
       return { status: 200, body: JSON.stringify({ data }) };
     }
     return {

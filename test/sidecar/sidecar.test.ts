@@ -1,6 +1,10 @@
 import assert from "node:assert/strict";
 import { readFile } from "node:fs/promises";
 import { test } from "node:test";
+import { planSidecars } from "../../src/querier/sources/sidecars/sidecar-plan.ts";
+import { sidecarState, sourceOf } from "../../src/replication/sidecar-state.ts";
+import { withState } from "../../src/replication/state.ts";
+import type { KnownSidecar } from "../../src/rpc/sidecar.ts";
 import { labelSetId } from "../../src/rpc/sidecar.ts";
 import { DIRECTORY, HOUR_MS, newFixture } from "./fixture.ts";
 
@@ -338,4 +342,24 @@ test("the record of label sets of format version 1 is read", async () => {
   await files.writeFileAtomic(`${DIRECTORY}/muninn.labels.json`, fixture);
   await newSidecar().ship();
   assert.deepEqual(published.at(-1)?.earlier, { labelSet: "0".repeat(32), untilMs: 7_200_000 });
+});
+
+test("queriers skip a sidecar only by labels that none of its series has", async () => {
+  const { clock, prometheus, newSidecar, published } = newFixture();
+  const sidecar = newSidecar();
+  await sidecar.start();
+  const isRead = (name: string): boolean => {
+    const metadata = withState({}, sidecarState(published.at(-1) ?? assert.fail()));
+    const known = { source: sourceOf({ id: "s", metadata }) } as KnownSidecar;
+    const matcherSets = [[{ type: "=", name, value: "other" } as const]];
+    return planSidecars([known], { matcherSets, minTimeMs: 0, maxTimeMs: 1 }).reads.length > 0;
+  };
+  assert.deepEqual([isRead("site"), isRead("replica")], [false, false]);
+  prometheus.labelNames = ["__name__", "site"];
+  await clock.advance(30_000);
+  assert.deepEqual([isRead("site"), isRead("replica")], [true, false]);
+  prometheus.isUp = false;
+  await clock.advance(30_000);
+  assert.deepEqual([isRead("site"), isRead("replica")], [true, false]);
+  await sidecar.stop();
 });

@@ -50,15 +50,18 @@ test("over HTTP a store-gateway answers as it does in the process [slow]", async
   });
 
   // The external label makes the series of the block equal.
-  const twins = fixtures(2).map((one, i) => ({ ...one, labels: { __name__: "up", pod: `${i}` } }));
+  const twins = fixtures(2).map((one, i) => ({
+    ...one,
+    labels: { __name__: "up", ...(i > 0 && { pod: "p" }) },
+  }));
   await putBlock(bucket, { tenant: "t", ulid: ulid(4) }, twins, { externalLabels: { pod: "p" } });
   const { answer: merged } = await client.select("t", { ...select, blocks: [ulid(4)] });
   assert.equal(merged.seriesCount, 1);
-  assert.match(merged.warnings?.join() ?? "", /external labels replace \(pod\)/);
+  assert.match(merged.warnings?.join() ?? "", /external labels add \(pod\)/);
 
   await putBlock(bucket, { tenant: "t", ulid: ulid(4) }, twins, { externalLabels: { pod: "q" } });
   const changed = { ...LABELS, blocks: [ulid(4)], versions: { [ulid(4)]: "other.files" } };
-  assert.deepEqual((await client.labelValues("t", "pod", changed)).answer, ["q"]);
+  assert.deepEqual((await client.labelValues("t", "pod", changed)).answer, ["p", "q"]);
 
   const limits = { ...EVERYTHING.limits, seriesMax: 1 };
   await assert.rejects(client.select("t", { ...select, limits }), { code: "max-series-per-query" });

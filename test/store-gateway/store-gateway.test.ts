@@ -101,7 +101,13 @@ test("external labels are labels of each series", async () => {
     const { answer } = await gateway.select("t", { ...EVERYTHING, matchers, blocks });
     return Object.keys(readSeriesSet(answer));
   };
-  assert.deepEqual(await select("cluster", "eu"), ["__name__=up,cluster=eu,pod=outer,zone=a"]);
+  const all = ["__name__=up,cluster=eu,pod=pod-0,zone=a"];
+  assert.deepEqual(await select("cluster", "eu"), all);
+  assert.deepEqual(await select("pod", "pod-0"), all);
+  assert.deepEqual(await select("pod", "outer"), []);
+  assert.deepEqual((await gateway.labelValues("t", "pod", { ...LABELS, blocks })).answer, [
+    "pod-0",
+  ]);
   assert.deepEqual(await select("cluster", "us"), []);
   const names = await gateway.labelNames("t", { ...LABELS, blocks });
   assert.deepEqual(names.answer, ["__name__", "cluster", "pod", "zone"]);
@@ -110,7 +116,7 @@ test("external labels are labels of each series", async () => {
   const series = await gateway.series("t", { ...LABELS, blocks, seriesMax: 0 });
   assert.deepEqual(
     labelSetsOf(series.answer).map((labels) => labels.map(({ value }) => value).join()),
-    ["up,eu,outer,a"],
+    ["up,eu,pod-0,a"],
   );
 });
 

@@ -4,7 +4,7 @@ import { type Labels, labelValue } from "../../model/labels.ts";
 import type { Matcher } from "../../model/matchers.ts";
 import { parseSeriesSelector } from "../../promql/syntax/series-selector.ts";
 import type { EncodedSeriesSet } from "../../storage/encoded-series.ts";
-import { matchersLeft } from "../../storage/external-labels.ts";
+import { valueIn } from "../../storage/external-matchers.ts";
 import type { DeletedSeries } from "../../storage/label-statistics.ts";
 import type { SeriesDeletion } from "./series-deletions.ts";
 import { SeriesMatcher } from "./series-matcher.ts";
@@ -15,32 +15,30 @@ export type ExternalLabels = Readonly<Record<string, string>>;
 export class SeriesSelector {
   readonly text: string;
   readonly parsed: readonly Matcher[];
-  /** Those that `external` does not decide. */
   readonly matchers: readonly CompiledMatcher[];
   readonly #inSets: readonly SeriesMatcher[];
-  readonly #isExcluded: boolean;
+  readonly #external: ExternalLabels;
 
   /**
-   * `external`: labels that queries see on every series of the sets, in place of any stored value.
+   * `external`: labels that queries see on every series that has none of that name.
    * Throws OpError "bad-data" for a text that selects no series.
    */
   constructor(text: string, external: ExternalLabels = {}) {
     this.parsed = parseSeriesSelector(text);
-    const left = matchersLeft(this.parsed, external);
     this.text = text;
-    this.matchers = (left ?? []).map((matcher) => compileMatcher(matcher));
-    this.#inSets = this.matchers.map((matcher) => new SeriesMatcher(matcher));
-    this.#isExcluded = left === undefined;
+    this.matchers = this.parsed.map((matcher) => compileMatcher(matcher));
+    this.#inSets = this.matchers.map((one) => new SeriesMatcher(one, valueIn(external, one.name)));
+    this.#external = external;
   }
 
   selects(set: EncodedSeriesSet, series: number): boolean {
-    return !this.#isExcluded && this.#inSets.every((matcher) => matcher.matches(set, series));
+    return this.#inSets.every((matcher) => matcher.matches(set, series));
   }
 
   selectsLabels(labels: Labels): boolean {
-    const matches = (matcher: CompiledMatcher): boolean =>
-      matcher.matches(labelValue(labels, matcher.name));
-    return !this.#isExcluded && this.matchers.every(matches);
+    return this.matchers.every((one) =>
+      one.matches(labelValue(labels, one.name) || (valueIn(this.#external, one.name) ?? "")),
+    );
   }
 }
 

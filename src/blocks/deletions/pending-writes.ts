@@ -1,7 +1,7 @@
 /** A pending series deletion would also delete what is written into its range now, such as corrected samples. Writers refuse those. */
 import { inclusive, overlaps } from "../../base/time-range.ts";
 import { parseSeriesSelector } from "../../promql/syntax/series-selector.ts";
-import { matchersLeft } from "../../storage/external-labels.ts";
+import { storedMatcherSets } from "../../storage/external-matchers.ts";
 import type { Block } from "../../tsdb/block/block.ts";
 import type { BlockMeta } from "../../tsdb/block/block-meta.ts";
 import { withoutOwnLabels } from "../own-labels.ts";
@@ -31,9 +31,9 @@ export async function deletionsReaching(
   try {
     for (const deletion of touching) {
       const { selectors, minTimeMs, maxTimeMs } = deletion;
-      const matcherSets = selectors
-        .map((text) => matchersLeft(parseSeriesSelector(text), labels))
-        .filter((matchers) => matchers !== undefined);
+      const matcherSets = selectors.flatMap((text) =>
+        storedMatcherSets(parseSeriesSelector(text), labels),
+      );
       if (matcherSets.length === 0) continue;
       const request = { matcherSets, minTimeMs, maxTimeMs, seriesMax: 0, limit: 1 };
       if ((await opened.block.series(request)).seriesCount > 0) reaching.push(deletion);

@@ -19,11 +19,14 @@ interface Findings {
  */
 export class SeriesMatcher {
   readonly #matcher: CompiledMatcher;
+  readonly #matchesAbsent: boolean;
   /** By the offsets of the symbols. */
   readonly #findings = new WeakMap<Uint32Array, Findings>();
 
-  constructor(matcher: CompiledMatcher) {
+  /** `externalValue` stands for the label in series that lack it. */
+  constructor(matcher: CompiledMatcher, externalValue = "") {
     this.#matcher = matcher;
+    this.#matchesAbsent = matcher.matches(externalValue);
   }
 
   matches(set: EncodedSeriesSet, series: number): boolean {
@@ -40,7 +43,7 @@ export class SeriesMatcher {
       }
       return isMatch[value] === YES;
     }
-    return this.#matcher.matchesEmpty;
+    return this.#matchesAbsent;
   }
 
   #findingsOf({ symbolOffsets }: EncodedSeriesSet): Findings {

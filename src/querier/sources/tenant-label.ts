@@ -9,11 +9,9 @@ import { TENANT_LABEL } from "../../model/label-policy.ts";
 import { type Labels, withLabels } from "../../model/labels.ts";
 import type { Matcher } from "../../model/matchers.ts";
 import type { EncodedSeriesSet } from "../../storage/encoded-series.ts";
-import {
-  requestLeft,
-  type SeriesStore,
-  withExternalLabels,
-} from "../../storage/external-labels.ts";
+import { type SeriesStore, withExternalLabels } from "../../storage/external-labels.ts";
+import { storedRequest as withoutExternal } from "../../storage/external-matchers.ts";
+import { withEveryLabel } from "../../storage/merge-answers.ts";
 import type { MatchRequest } from "../../storage/queryable.ts";
 import { SymbolTexts } from "../../storage/symbol-texts.ts";
 
@@ -24,7 +22,8 @@ const STEP_SERIES = 1024;
 export function withTenantLabel(store: SeriesStore, tenant: string): SeriesStore {
   const renamed: SeriesStore = {
     select: async (request) => {
-      const set = await store.select({ ...request, matchers: storedMatchers(request.matchers) });
+      const matchers = storedMatchers(request.matchers);
+      const set = await store.select({ ...withEveryLabel(request), matchers });
       return await perform(withShownNames(set), request.budget);
     },
     // Renaming changes which names come first, so the caller applies the limit.
@@ -36,7 +35,7 @@ export function withTenantLabel(store: SeriesStore, tenant: string): SeriesStore
     series: async (request) =>
       await perform(withShownNames(await store.series(storedRequest(request))), request.budget),
   };
-  return withExternalLabels(renamed, { [TENANT_LABEL]: tenant });
+  return withExternalLabels(renamed, { [TENANT_LABEL]: tenant }, () => false);
 }
 
 /** One tenant's part of a federated request; undefined if the matchers exclude the tenant. */
@@ -44,7 +43,7 @@ export function requestOfTenant<Request extends MatchRequest>(
   request: Request,
   tenant: string,
 ): Request | undefined {
-  const left = requestLeft(request, { [TENANT_LABEL]: tenant });
+  const left = withoutExternal(request, { [TENANT_LABEL]: tenant }, () => false);
   return left && storedRequest(left);
 }
 

@@ -6,6 +6,7 @@ export const SIDECAR_FIELDS = {
   sourceId: text("source_id"),
   labelSet: text("label_set"),
   labelsJson: text("external_labels"),
+  sharedNamesJson: text("shared_labels"),
   claim: codec<number | "refused">({
     key: "claimed_at",
     parse: (value) => (value === "refused" ? value : Number(value) || 0),

@@ -110,8 +110,9 @@ test("replicas are merged, tombstones apply, and external labels join the series
   const deleted = [{ minTimeMs: START_MS + 60_000, maxTimeMs: START_MS + DAY_MS }];
   const tombstones = formatTombstones(new Map([[(await block.refs([]))[0]!, deleted]]));
   await labelled.bucket.put(`${TENANT}/${ulid}/tombstones`, tombstones);
-  const { samples } = await exported(labelled, '--match={site="eu"}');
-  assert.match(Object.keys(samples).join(), /^[^;]*replica="?a"?,.*site="?eu"?\}?$/);
+  assert.deepEqual((await exported(labelled, '--match={site="eu"}')).samples, {});
+  const { samples } = await exported(labelled, '--match={replica!~"|b",site="own"}');
+  assert.match(Object.keys(samples).join(), /^[^;]*replica="?a"?,.*site="?own"?\}?$/);
   assert.deepEqual(Object.values(samples), [[[START_MS, "0"]]]);
 });
 

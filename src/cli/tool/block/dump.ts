@@ -6,7 +6,7 @@ import { quoteGo } from "../../../promql/syntax/go-text.ts";
 import { badData } from "../../../query/errors.ts";
 import { parseMatcherSets } from "../../../query/planning.ts";
 import { type EncodedSeriesSet, isSampleEncoding } from "../../../storage/encoded-series.ts";
-import { requestLeft } from "../../../storage/external-labels.ts";
+import { storedMatcherSets } from "../../../storage/external-matchers.ts";
 import { describeOpaqueChunk, findOpaqueChunk } from "../../../storage/opaque-chunks.ts";
 import type { Block } from "../../../tsdb/block/block.ts";
 import { isLossless } from "../../../tsdb/block/lossless.ts";
@@ -70,10 +70,8 @@ async function* setsOf(
   }
   // The selector sees external labels, as in a query. Like promtool, the output leaves them out.
   const external = withoutOwnLabels(block.meta.thanos?.labels ?? {});
-  const left = requestLeft({ matcherSets: [matchers], minTimeMs, maxTimeMs }, external);
-  if (left === undefined) return;
-  [matchers = []] = left.matcherSets;
-  yield await block.select({ matchers, minTimeMs, maxTimeMs, limits: NO_LIMITS });
+  for (const stored of storedMatcherSets(matchers, external))
+    yield await block.select({ matchers: stored, minTimeMs, maxTimeMs, limits: NO_LIMITS });
 }
 
 /** `{job="a", zone="b"}` */

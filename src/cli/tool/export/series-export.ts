@@ -11,7 +11,7 @@ import { ChunkKernel, type Columns } from "../../../kernel/host/chunk-kernel.ts"
 import type { Matcher } from "../../../model/matchers.ts";
 import { readAggregates } from "../../../storage/aggregate-parts.ts";
 import { CHUNK_ENCODING, type EncodedSeriesSet } from "../../../storage/encoded-series.ts";
-import { matchersLeft } from "../../../storage/external-labels.ts";
+import { storedMatcherSets } from "../../../storage/external-matchers.ts";
 import { chunkBytes, describeOpaqueChunk, opaqueEncoding } from "../../../storage/opaque-chunks.ts";
 import { chunkAt } from "../../../storage/reconcile.ts";
 import type { Block } from "../../../tsdb/block/block.ts";
@@ -57,8 +57,17 @@ export class SeriesExport {
 
   async add(block: Block, chosen: Batch["chosen"], onProgress: OnProgress): Promise<void> {
     const { labels: external } = chosen.block;
-    const matchers = matchersLeft(this.#selection.matchers, external);
-    if (matchers === undefined) return;
+    for (const matchers of storedMatcherSets(this.#selection.matchers, external))
+      await this.#addMatching(block, chosen, matchers, onProgress);
+  }
+
+  async #addMatching(
+    block: Block,
+    chosen: Batch["chosen"],
+    matchers: readonly Matcher[],
+    onProgress: OnProgress,
+  ): Promise<void> {
+    const { labels: external } = chosen.block;
     const cuts = this.#selection.cuts.inBlockWith(external);
     const labels = new LabelWriter(external);
     const refs = await block.refs(matchers);
@@ -141,7 +150,7 @@ function isWithinDay({ minTimeMs, maxTimeMs }: TimeRange): boolean {
   return minTimeMs >= 0 && Math.floor(minTimeMs / DAY_MS) === Math.floor(maxTimeMs / DAY_MS);
 }
 
-/** Writes labels as a day splitter takes them. As in a query, an external label replaces the series' own. */
+/** Writes labels as a day splitter takes them. As in a query, the series' own label wins over an external one. */
 class LabelWriter {
   readonly #external: readonly (readonly [name: Buffer, value: Buffer])[];
   readonly #output = new ByteWriter();
@@ -161,11 +170,11 @@ class LabelWriter {
       const symbol = labels[at] as number;
       return symbolBytes.subarray(symbolOffsets[symbol], symbolOffsets[symbol + 1]);
     };
-    const texts: Uint8Array[] = this.#external.flat();
+    const texts: Uint8Array[] = [];
     const end = 2 * (labelOffsets[series + 1] as number);
-    for (let at = 2 * (labelOffsets[series] as number); at < end; at += 2) {
-      const name = textAt(at);
-      if (!this.#external.some(([other]) => other.equals(name))) texts.push(name, textAt(at + 1));
+    for (let at = 2 * (labelOffsets[series] as number); at < end; at++) texts.push(textAt(at));
+    for (const [name, value] of this.#external) {
+      if (!texts.some((text, at) => at % 2 === 0 && name.equals(text))) texts.push(name, value);
     }
     const output = this.#output;
     output.length = 0;

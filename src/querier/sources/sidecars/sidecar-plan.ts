@@ -2,7 +2,6 @@
 
 import type { BucketIndex } from "../../../blocks/bucket-index.ts";
 import { doubtfulEnds, EARLY_MS, futureEnds, uploadEnds } from "../../../blocks/upload-ends.ts";
-import { compileMatcher } from "../../../model/compiled-matcher.ts";
 import type { Member } from "../../../ring/ring-view.ts";
 import {
   type KnownSidecar,
@@ -11,6 +10,7 @@ import {
   RECENT_MS,
   type SidecarSource,
 } from "../../../rpc/sidecar.ts";
+import { storedRequest } from "../../../storage/external-matchers.ts";
 import type { MatchRequest } from "../../../storage/queryable.ts";
 
 export interface SidecarPlan {
@@ -56,7 +56,7 @@ export function planSidecars(
       (sidecar) =>
         `samples may be missing: the bucket index does not have all that ${describeSidecar(sidecar)} uploaded under its earlier labels`,
     );
-  const matching = sidecars.filter(({ source }) => mayMatch(source, request.matcherSets));
+  const matching = sidecars.filter(({ source }) => mayMatch(source, request));
   for (const [labelSet, sameLabels] of Map.groupBy(matching, ({ source }) => source.labelSet)) {
     const [owner] = sameLabels
       .filter(({ source }) => !source.isRefused)
@@ -138,14 +138,8 @@ function leftOut(sidecar: KnownSidecar): string {
   return `samples may be missing: ${describeSidecar(sidecar)} ${why}`;
 }
 
-function mayMatch({ labels }: SidecarSource, matcherSets: MatchRequest["matcherSets"]): boolean {
-  if (matcherSets.length === 0) return true;
-  return matcherSets.some((matchers) =>
-    matchers.every((matcher) => {
-      const value = Object.hasOwn(labels, matcher.name) ? labels[matcher.name] : undefined;
-      return value === undefined || value === "" || compileMatcher(matcher).matches(value);
-    }),
-  );
+function mayMatch({ labels, sharedNames = [] }: SidecarSource, request: MatchRequest): boolean {
+  return storedRequest(request, labels, (name) => sharedNames.includes(name)) !== undefined;
 }
 
 const BLOCK_ENDS = new WeakMap<BucketIndex, ReadonlyMap<string, number>>();
