@@ -1,5 +1,6 @@
+import { isDeepStrictEqual } from "node:util";
 import { maxOf } from "../base/arrays.ts";
-import type { Wal } from "../tsdb/wal/wal.ts";
+import type { Wal, WalPosition } from "../tsdb/wal/wal.ts";
 import { encodeChunkFiles } from "./chunk-files-record.ts";
 import { NO_TENANT, RECORD } from "./record-types.ts";
 import type { Tenants } from "./tenants.ts";
@@ -17,6 +18,7 @@ export class Checkpoint {
   readonly #wal: Wal;
   readonly #tenants: Tenants;
   #lastBytes = 0;
+  #lastEnd: WalPosition | undefined;
 
   constructor(options: { growthBytes: number }, wal: Wal, tenants: Tenants) {
     this.#growthBytes = options.growthBytes;
@@ -24,10 +26,15 @@ export class Checkpoint {
     this.#tenants = tenants;
   }
 
-  /** Whether enough was logged since the last one: as much as it was large itself, so writing doubles at most. */
+  /**
+   * Whether enough was logged since the last one: as much as it was large itself, so writing doubles at most. After a few hours any
+   * record is enough, because it may have removed a series that older segments still have.
+   */
   async isDue(): Promise<boolean> {
     let bytes = 0;
     for (const segment of await this.#wal.segments()) bytes += segment.sizeBytes;
+    const hasGrown = bytes > 0 && !isDeepStrictEqual(this.#lastEnd, this.#wal.position());
+    if (hasGrown && this.#wal.isOverdue) return true;
     return bytes > Math.max(this.#growthBytes, 2 * this.#lastBytes);
   }
 
@@ -56,6 +63,7 @@ export class Checkpoint {
     await this.#wal.append(NO_TENANT, RECORD.checkpointEnd, new Uint8Array(0));
     // Beginning another segment syncs the one before it.
     await this.#wal.cutSegment();
+    const end = this.#wal.position();
     const lastFiles = [...this.#tenants.all()].map(
       ({ head }) => head.files.files().at(-1)?.file ?? 0,
     );
@@ -64,5 +72,6 @@ export class Checkpoint {
     await this.#tenants.inventory.save();
     await this.#wal.deleteSegmentsBefore(first);
     this.#lastBytes = bytes;
+    this.#lastEnd = end;
   }
 }

@@ -70,6 +70,14 @@ test("the newest exemplars survive any mix of pushes, checkpoints and power cuts
   );
 });
 
+test("expired exemplars and metadata leave a WAL that does not grow [slow]", async () => {
+  const fixture = await ExemplarMetadataFixture.start();
+  await fixture.push("t", [at("signups", 1)], [metadata("signups")]);
+  assert.ok((await fixture.logged()).includes("signups"));
+  await fixture.clock.advance(5 * 60 * MINUTE);
+  assert.ok(!(await fixture.logged()).includes("signups"));
+});
+
 test("a push fails while the disk is full, and its retry is durable", async () => {
   const fixture = await ExemplarMetadataFixture.start();
   const push = () => fixture.push("t", [at("a", 1)], [metadata("a")]);

@@ -94,7 +94,7 @@ test("rows of a reopened tenant do not land in its old series when the reopening
   await first.push("t", sample("old", 1));
   const { sizeBytes } = await files.stat("/data/wal/00000001");
   await first.flush();
-  await clock.advance(5 * 3_600_000);
+  await clock.advance(3 * 3_600_000);
   assert.equal(first.ingester.status.tenants.length, 0);
   await first.push("t", sample("new", 2));
   await first.during(first.ingester.stop());
@@ -134,7 +134,7 @@ test("a reopened tenant's chunks do not pass for its old ones when the closing i
   const afterCheckpoint = "/data/wal/00000003";
   const { sizeBytes } = await files.stat(afterCheckpoint);
   await first.flush();
-  await clock.advance(5 * 3_600_000);
+  await clock.advance(3 * 3_600_000);
   assert.equal(first.ingester.status.tenants.length, 0);
   await first.push("t", series("new"));
   await first.during(first.ingester.stop());

@@ -64,6 +64,11 @@ export class ExemplarMetadataLog {
     return log;
   }
 
+  /** Whether it may have kept expired items for hours. */
+  get isOverdue(): boolean {
+    return this.sizeBytes > 0 && this.#wal.isOverdue;
+  }
+
   /** Until a checkpoint, a quarantine would excuse records that go missing later. */
   async hasQuarantine(): Promise<boolean> {
     return (await this.#wal.quarantinedSegments()).length > 0;

@@ -427,7 +427,7 @@ export class ExemplarMetadataStore implements ExemplarMetadataClient, ExemplarSt
     await this.#slicer.budgetFor("", undefined).run(this.#expireAll());
     const log = must(this.#log, "the WAL is opened first");
     const mustPurge = this.#mustPurge;
-    if (!mustPurge && !this.#isCheckpointDue(log)) return;
+    if (!mustPurge && !log.isOverdue && !this.#isCheckpointDue(log)) return;
     this.#mustPurge = false;
     await log.checkpoint(this.#tenants).catch((error: unknown) => {
       this.#mustPurge ||= mustPurge;

@@ -26,6 +26,9 @@ export type {
 
 export type WalDependencies = ReplayDependencies;
 
+/** Deleted and expired data stays in a log until its next checkpoint, so even a log that hardly grows needs one this often. */
+const CHECKPOINT_AGE_MS_MAX = 4 * 3_600_000;
+
 /**
  * The write-ahead log of a process: records of all its tenants in one sequence of segment files (format.ts has
  * the layout). What a record holds is the business of its user; here it is a tenant, a type byte and bytes.
@@ -39,6 +42,8 @@ export class Wal {
   readonly #deps: WalDependencies;
   #writer: WalWriter | undefined;
   #isCutShort = false;
+  /** When old segments were last deleted, on the monotonic clock. */
+  #truncatedAtMs = 0;
 
   private constructor(options: WalOptions, deps: WalDependencies) {
     this.#options = options;
@@ -70,7 +75,24 @@ export class Wal {
     await endMark?.sync();
     const owner = link && ownerName(walId, link);
     this.#writer = new WalWriter(this.#options, { ...this.#deps, endMark, owner }, end);
+    this.#truncatedAtMs = this.#deps.clock.monotonicMs() - (await this.#oldestSegmentAgeMs());
     return report;
+  }
+
+  /** The age must outlast restarts, or a process that restarts often would never be due. */
+  async #oldestSegmentAgeMs(): Promise<number> {
+    const { files, clock } = this.#deps;
+    const [oldest] = await this.segments();
+    if (oldest === undefined) return 0;
+    const path = `${this.#options.directory}/${segmentName(oldest.segment)}`;
+    const { modifiedMs } = await files.stat(path);
+    // Some file systems keep no times.
+    return modifiedMs === 0 ? 0 : Math.max(0, clock.nowMs() - modifiedMs);
+  }
+
+  /** Whether the last checkpoint is so old that the next is due, however little the log has grown. */
+  get isOverdue(): boolean {
+    return this.#deps.clock.monotonicMs() - this.#truncatedAtMs >= CHECKPOINT_AGE_MS_MAX;
   }
 
   /** Visits the same records once more. Only between `replay` and the first append. */
@@ -147,6 +169,7 @@ export class Wal {
         });
         await files.syncDirectory(this.#options.directory);
       }
+      this.#truncatedAtMs = startMs;
     } catch (error) {
       metrics.truncationsFailed.inc();
       throw error;
