@@ -116,7 +116,10 @@ test("a running Prometheus is imported through HAProxy and nginx, and its remote
   prometheus.program.signal("SIGHUP");
   await scrapesSince(ours, seamMs, 4);
   // This closes the gap between the first import and the first push, and overlaps both.
-  assert.match(await imported(...words), /Uploaded [12] blocks; the server had \d+ more already/);
+  assert.match(
+    await imported(...words),
+    /Uploaded (?:1 block|2 blocks); the server had \d+ more already/,
+  );
 
   const endMs = Date.now() + 1000;
   await scrapesSince(ours, endMs, 4);

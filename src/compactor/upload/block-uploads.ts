@@ -18,6 +18,7 @@ import { type ListedBlock, listBlockFiles } from "../../blocks/block-listing.ts"
 import { readBucketIndex } from "../../blocks/bucket-index-json.ts";
 import { readDeletions } from "../../blocks/deletions/deletions-store.ts";
 import { deletionsReaching, pendingDeletionText } from "../../blocks/deletions/pending-writes.ts";
+import type { SeriesDeletion } from "../../blocks/deletions/series-deletions.ts";
 import {
   blockFile,
   CHUNKS_DIRECTORY,
@@ -130,6 +131,17 @@ export class BlockUploads {
     await Promise.all([...this.#validations.values(), this.#checks.idle]);
   }
 
+  /** What a dry run needs in order to refuse the same blocks. Rejects if the tenant takes none. */
+  async conditions(
+    tenant: string,
+  ): Promise<{ maxBlockSizeBytes: number; deletions: readonly SeriesDeletion[] }> {
+    const { bucket, limits } = this.#deps;
+    this.#mustBeEnabled(tenant);
+    await this.#mustNotBeDeleting(tenant);
+    const maxBlockSizeBytes = limits.forTenant(tenant).compactorBlockUploadMaxBlockSizeBytes;
+    return { maxBlockSizeBytes, deletions: await readDeletions(bucket, tenant) };
+  }
+
   async begin(id: UploadId, metaJson: Uint8Array): Promise<void> {
     const { bucket, limits, clock } = this.#deps;
     const { tenant, ulid } = id;
@@ -199,12 +211,15 @@ export class BlockUploads {
   }
 
   async #state(id: UploadId): Promise<UploadState> {
-    const { bucket, limits, clock } = this.#deps;
+    const { bucket, clock } = this.#deps;
     if (!isUlid(id.ulid)) throw invalidUpload(`invalid block ID ${quoted(id.ulid)}`);
-    if (!limits.forTenant(id.tenant).compactorBlockUploadEnabled) {
-      throw invalidUpload("block upload is disabled; configure -compactor.block-upload-enabled");
-    }
+    this.#mustBeEnabled(id.tenant);
     return await readState(bucket, id, clock.nowMs());
+  }
+
+  #mustBeEnabled(tenant: string): void {
+    if (this.#deps.limits.forTenant(tenant).compactorBlockUploadEnabled) return;
+    throw invalidUpload("block upload is disabled; configure -compactor.block-upload-enabled");
   }
 
   async #uploading(id: UploadId): Promise<BlockMeta> {

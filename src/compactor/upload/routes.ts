@@ -45,6 +45,8 @@ export function registerUploadRoutes(app: FastifyInstance, uploads: BlockUploads
     return reply.send();
   });
 
+  app.get("/api/v1/upload/conditions", options, ({ tenant }) => uploads.conditions(tenant));
+
   app.get("/api/v1/upload/block/:block/check", options, async (request) => {
     const progress = await uploads.progress(idOf(request));
     const wantsStats = requestParameters(request).get("stats") === "true";

@@ -35,7 +35,7 @@ export interface DeletionLister {
   deletionHistory(tenant: string, signal?: AbortSignal): Promise<readonly SeriesDeletion[]>;
 }
 
-const deletion = z.object({
+export const SERIES_DELETION = z.object({
   id: z.string(),
   selectors: z.array(z.string()),
   minTimeMs: z.number(),
@@ -50,14 +50,14 @@ export const DELETION_LIST_CALLS: Calls<DeletionLister> = {
     operation: "/muninn.Ingester/PendingDeletions",
     timeoutMs: 5_000,
     request: TENANT_ONLY,
-    response: jsonResponse<readonly SeriesDeletion[]>(z.array(deletion)),
+    response: jsonResponse<readonly SeriesDeletion[]>(z.array(SERIES_DELETION)),
   },
   deletionHistory: {
     path: "ingester/deletion-history",
     operation: "/muninn.Ingester/DeletionHistory",
     timeoutMs: 5_000,
     request: TENANT_ONLY,
-    response: jsonResponse<readonly SeriesDeletion[]>(z.array(deletion)),
+    response: jsonResponse<readonly SeriesDeletion[]>(z.array(SERIES_DELETION)),
   },
 };
 
@@ -73,7 +73,7 @@ export const DELETION_CHANGE_CALLS: Calls<DeletionListener> = {
     // After this, a distributor that is cut off from the caller reads the list again by itself.
     timeoutMs: 5_000,
     request: jsonRequest<DeletionChange>(
-      z.object({ added: z.array(deletion).default([]), ended: ids.default([]) }),
+      z.object({ added: z.array(SERIES_DELETION).default([]), ended: ids.default([]) }),
     ),
     response: NO_CONTENT,
   },

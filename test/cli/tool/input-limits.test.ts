@@ -7,6 +7,7 @@ import { SystemClock } from "../../../src/sys/system-clock.ts";
 import { parseBlockMeta } from "../../../src/tsdb/block/block-meta-json.ts";
 import { formatTombstones, parseTombstones } from "../../../src/tsdb/block/tombstones.ts";
 import { MemoryFileSystem } from "../../testkit/memory-file-system.ts";
+import { Rig } from "./import/fixture.ts";
 
 async function run(file: string, content: string, ...words: readonly string[]) {
   const fileSystem = new MemoryFileSystem();
@@ -42,15 +43,10 @@ test("a rules test that would run on is refused before it begins", async () => {
 
 test("an import refuses a meta.json of 50 MB", async () => {
   const meta = `{"compaction":{"sources":[${"1,".repeat(25_000_000)}1]}}`;
-  const { status, text } = await run(
-    "meta.json",
-    meta,
-    "import",
-    "--dry-run",
-    "--work-dir=/w",
-    "/r",
-  );
-  assert.notEqual(status, 0);
+  const rig = new Rig();
+  await rig.write("data/meta.json", meta);
+  const { code, text } = await rig.run("data", "--dry-run");
+  assert.notEqual(code, 0);
   assert.match(text, /meta\.json is larger than 16777216 bytes/);
 });
 

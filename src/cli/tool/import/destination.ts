@@ -9,11 +9,11 @@ import type { UploadClient } from "./upload-client.ts";
 interface DestinationJob {
   readonly labels: ExternalLabels;
   readonly client: UploadClient;
-  readonly connectQueries: () => Promise<QueryClient | undefined>;
+  readonly connectQueries: () => Promise<QueryClient>;
 }
 
 export interface Destination {
-  readonly queries: QueryClient | undefined;
+  readonly queries: QueryClient;
   readonly limits: TenantLimits | undefined;
   /** The external labels that the series get. */
   readonly labels: ExternalLabels;

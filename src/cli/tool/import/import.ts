@@ -25,10 +25,10 @@ The server needs -compactor.block-upload-enabled=true.
 
   --tenant=ID          the tenant, if multi-tenancy is on
   --url=URL            HTTP address of a compactor, or of a proxy in front (or MUNINN_URL; default ${DEFAULT_URL})
-  --query-url=URL      the tenant's query API, for reading the data back (default: --url with /prometheus)
+  --query-url=URL      the tenant's query API, for comparing with its samples (default: --url with /prometheus)
   --prometheus-config=PATH      add the external_labels of this prometheus.yml, as remote_write does
   --external-label=NAME=VALUE   add or replace an external label; an empty value removes it; may be repeated
-  --dry-run            check the source and the server, and list what would be imported
+  --dry-run            do everything but the upload, and list what would be imported
   --skip-corrupt       leave out corrupt blocks instead of stopping before the upload
   --allow-overlap      import samples that alternate with stored ones, as those of an HA pair's second server do
   --work-dir=PATH      for temporary files (or TMPDIR; default /var/tmp)
@@ -81,6 +81,8 @@ export async function importTool(
   const { fileSystem: files, env } = machine;
   const tenant = tenantOf("--tenant", values.tenant);
   const sourceUrl = sourceUrlOf(positionals, values);
+  if (sourceUrl !== undefined && values["skip-corrupt"])
+    throw new CommandError("--skip-corrupt applies only to directories");
   const directories = sourceUrl === undefined ? positionals : [];
   const url = urlOf(values.url ?? (env["MUNINN_URL"]?.split(",")[0] || DEFAULT_URL));
   const queryUrl = values["query-url"] === undefined ? undefined : urlOf(values["query-url"]);
@@ -110,7 +112,7 @@ export async function importTool(
       skipsCorrupt: values["skip-corrupt"],
       partBytesMax,
     };
-    if (sourceUrl === undefined) return await new Importer(job, machine).run();
+    if (sourceUrl === undefined) return await Importer.run(job, machine);
     const sourceTenant = tenantOf("--source-tenant", values["source-tenant"]);
     const source = await openUrlSource(sourceUrl, sourceTenant, values, machine);
     const identity = [sourceUrl, sourceTenant, source.matchers, tenant];

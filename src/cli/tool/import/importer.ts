@@ -2,8 +2,10 @@
 
 import { minOf } from "../../../base/arrays.ts";
 import { OpError } from "../../../base/errors.ts";
+import type { TimeRange } from "../../../base/time-range.ts";
 import { secondText } from "../../../base/time-text.ts";
 import { withoutOwnLabels } from "../../../blocks/own-labels.ts";
+import { formatNumberOf } from "../../../ui/format.ts";
 import { CommandError, type CommandMachine, type ExitCode } from "../../command.ts";
 import { harmless, tableLines } from "../table.ts";
 import { BlockLookup } from "./block-lookup.ts";
@@ -16,11 +18,12 @@ import {
   verifyBlock,
 } from "./block-series.ts";
 import { connect } from "./destination.ts";
+import { dryUploads } from "./dry-uploads.ts";
 import type { ExternalLabels } from "./external-labels.ts";
 import { OverlappingBlocks, overlappingRuns } from "./overlapping-blocks.ts";
 import { Progress } from "./progress.ts";
 import type { QueryClient } from "./query-client.ts";
-import { refuseReplicas, type SourcePart, UNCHECKED_REPLICA } from "./replica-check.ts";
+import { refuseReplicas, type SourcePart } from "./replica-check.ts";
 import { type Finished, ResumeFile } from "./resume-file.ts";
 import { Sender } from "./sender.ts";
 import type { Source, SourceBlock, SourceHead } from "./source.ts";
@@ -28,7 +31,7 @@ import type { Scratch } from "./spill.ts";
 import { StoredValues } from "./stored-values.ts";
 import { expiryMs, limitWarnings, replicaLabel, type TenantLimits } from "./tenant-limits.ts";
 import { Refusal, type UploadClient } from "./upload-client.ts";
-import { Verdict } from "./verdict.ts";
+import { type Target, Verdict } from "./verdict.ts";
 import { DELETED, WalHead } from "./wal-head.ts";
 import { logBytesOf } from "./wal-partitions.ts";
 import type { ReplayedSeries } from "./wal-series.ts";
@@ -53,7 +56,7 @@ export interface ImportJob {
   readonly labels: ExternalLabels;
   readonly client: UploadClient;
   /** Called once the client has found its URL. */
-  readonly connectQueries: () => Promise<QueryClient | undefined>;
+  readonly connectQueries: () => Promise<QueryClient>;
   readonly scratch: Scratch;
   readonly workDirectory: string;
   readonly isDryRun: boolean;
@@ -70,29 +73,37 @@ export class Importer {
   readonly #verdict: Verdict;
   readonly #verified = new Map<SourceBlock, Verified>();
   readonly #heads: WalHead[] = [];
-  #queries: QueryClient | undefined;
-  #limits: TenantLimits | undefined;
+  /** For each block or WAL that was sent, its name, time range and counts. */
+  readonly #sent: [string, TimeRange, Counts][] = [];
+  readonly #queries: QueryClient;
+  readonly #limits: TenantLimits | undefined;
 
-  constructor(job: ImportJob, machine: CommandMachine) {
+  static async run(job: ImportJob, machine: CommandMachine): Promise<ExitCode> {
+    // The sizes of the source's files are fixed by now, so no sample in them should be later.
+    const nowMs = machine.clock.nowMs() + 1;
+    const { queries, limits } = await connect(job, machine);
+    const importer = new Importer(job, { queries, limits, nowMs }, machine);
+    try {
+      return await (job.isDryRun ? importer.#dryRun() : importer.#import());
+    } finally {
+      for (const head of importer.#heads) await head.close();
+    }
+  }
+
+  private constructor(job: ImportJob, target: Target, machine: CommandMachine) {
     this.#job = job;
     this.#machine = machine;
     this.#verdict = new Verdict(machine);
-    // The sizes of the source's files are fixed by now, so no sample in them should be later.
-    this.#nowMs = machine.clock.nowMs() + 1;
+    [this.#queries, this.#limits, this.#nowMs] = [target.queries, target.limits, target.nowMs];
   }
 
-  async run(): Promise<ExitCode> {
-    try {
-      return await (this.#job.isDryRun ? this.#dryRun() : this.#import());
-    } finally {
-      for (const head of this.#heads) await head.close();
-    }
+  get #target(): Target {
+    return { queries: this.#queries, limits: this.#limits, nowMs: this.#nowMs };
   }
 
   async #import(): Promise<ExitCode> {
     const { client, workDirectory, identity } = this.#job;
     const { fileSystem, err } = this.#machine;
-    await this.#connect();
     const job = [identity, client.url, [...this.#labelsOf().labels]];
     const resume = new ResumeFile(fileSystem, workDirectory, job);
     await this.#verify(await this.#unfinished(this.#wantedBlocks(), resume));
@@ -108,51 +119,23 @@ export class Importer {
         `The WAL ended at ${secondText(range.maxTimeMs)}. If remote_write begins after that, import again to close the gap.`,
       );
     }
-    return await this.#verdict.conclude({
-      queries: this.#queries,
-      limits: this.#limits,
-      nowMs: this.#nowMs,
-    });
+    return await this.#verdict.conclude(this.#target);
   }
 
   async #dryRun(): Promise<ExitCode> {
-    const { out } = this.#machine;
-    await this.#connect().catch((error: unknown) => {
-      if (!(error instanceof CommandError)) throw error;
-      this.#verdict.lose(`The import would fail: ${error.message}`);
-    });
     await this.#verify(this.#wantedBlocks());
-    const rows: [string, number, number, Counts][] = [...this.#verified]
-      .toReversed()
-      .map(([{ meta }, counts]) => [meta.ulid, meta.minTimeMs, meta.maxTimeMs, counts]);
-    for (const head of this.#heads) {
-      let series = 0;
-      const samples = await head.replay(
-        (): undefined => {
-          series++;
-        },
-        () => this.#job.scratch.collectGarbage(),
-        this.#verdict,
-      );
-      const { minTimeMs, maxTimeMs } = head.range;
-      if (series > 0) rows.push(["WAL", minTimeMs, maxTimeMs, { series, samples }]);
-    }
-    const cells = rows.map(([name, fromMs, toMs, { series, samples }]) => [
-      name,
-      secondText(fromMs),
-      secondText(toMs),
-      String(series),
-      String(samples),
-    ]);
-    for (const line of tableLines(COLUMNS, cells)) out(line);
-    const samples = rows.reduce((sum, row) => sum + row[3].samples, 0);
-    out(`Would import ${samples} samples. Nothing was uploaded.`);
-    return this.#verdict.concludeDry();
-  }
-
-  async #connect(): Promise<void> {
-    const { queries, limits } = await connect(this.#job, this.#machine);
-    [this.#queries, this.#limits] = [queries, limits];
+    await this.#upload(undefined);
+    const cells = this.#sent
+      .toSorted(([, left], [, right]) => left.maxTimeMs - right.maxTimeMs)
+      .map(([name, { minTimeMs, maxTimeMs }, { series, samples }]) => [
+        name,
+        secondText(minTimeMs),
+        secondText(maxTimeMs),
+        String(series),
+        String(samples),
+      ]);
+    for (const line of tableLines(COLUMNS, cells)) this.#machine.out(line);
+    return this.#verdict.concludeDry(this.#target);
   }
 
   /** Newest first, so that recent dashboards work early. */
@@ -202,7 +185,10 @@ export class Importer {
       } else left.push(block);
     }
     const count = blocks.length - left.length;
-    if (count > 0) this.#machine.err(`Resuming: ${count} of ${blocks.length} blocks are done.`);
+    if (count > 0)
+      this.#machine.err(
+        `Resuming: ${count} of ${formatNumberOf(blocks.length, "block", "blocks")} done.`,
+      );
     return left;
   }
 
@@ -261,9 +247,6 @@ export class Importer {
     for (const [index, source] of this.#job.sources.entries()) {
       const partOf = (block?: SourceBlock): Pick<SourcePart, "server" | "external"> => {
         const { labels, replica } = this.#labelsOf(block);
-        if (replica !== undefined && this.#queries === undefined) {
-          throw new Refusal(UNCHECKED_REPLICA);
-        }
         return { server: JSON.stringify([index, replica]), external: labels };
       };
       for (const block of source.blocks.filter((it) => this.#verified.has(it))) {
@@ -319,17 +302,16 @@ export class Importer {
     for (const warning of warnings) this.#machine.err(`warning: ${warning}`);
   }
 
-  async #upload(resume: ResumeFile): Promise<void> {
-    const { client, scratch, partBytesMax } = this.#job;
-    const stored = StoredValues.of({
-      queries: this.#queries,
-      limits: this.#limits,
-      nowMs: this.#nowMs,
-    });
-    const sender = new Sender({ nowMs: this.#nowMs, partBytesMax }, scratch, client, stored);
+  /** A dry run has no `resume`. */
+  async #upload(resume: ResumeFile | undefined): Promise<void> {
+    const { client, scratch, partBytesMax, isDryRun } = this.#job;
+    const options = { nowMs: this.#nowMs, partBytesMax };
+    const stored = new StoredValues(this.#target);
+    const uploads = isDryRun ? dryUploads(client, this.#target) : client;
+    const sender = new Sender(options, scratch, uploads, stored);
     const heads = this.#heads.map(({ source }) => source);
     const allBytes = totalBytes([...this.#verified.keys()], heads);
-    const progress = new Progress("Uploading", allBytes, this.#machine);
+    const progress = new Progress(isDryRun ? "Comparing" : "Uploading", allBytes, this.#machine);
     const all = [
       ...this.#heads.map((it) => ({
         source: it,
@@ -358,7 +340,7 @@ export class Importer {
         const loss = await overlapping.loss();
         if (loss !== undefined) this.#verdict.lose(loss);
         // Only now, or a resumed import would not compare them.
-        else for (const [block, done] of finished) await resume.add(block, done);
+        else for (const [block, done] of finished) await resume?.add(block, done);
       } finally {
         await overlapping.close();
       }
@@ -366,15 +348,17 @@ export class Importer {
   }
 
   async #sendHead(head: WalHead, send: Send, onProgress: OnProgress): Promise<void> {
-    let source = 0;
+    let [source, series] = [0, 0];
     const { tally, probes, losses } = await send(this.#labelsOf().labels, async (splitter) => {
       const add = ({ labels, samples }: ReplayedSeries): Promise<void> | undefined => {
+        series++;
         splitter.addSamples(labels, samples);
         return splitter.needsFlush ? splitter.flush() : undefined;
       };
       source = await head.replay(add, onProgress, this.#verdict);
     });
     this.#verdict.add({ ...tally, source }, probes);
+    if (series > 0) this.#sent.push(["WAL", head.range, { series, samples: source }]);
     for (const loss of losses) this.#verdict.lose(loss);
     await head.close();
   }
@@ -389,7 +373,9 @@ export class Importer {
       this.#labelsOf(block).labels,
       (splitter) => splitBlock(block, splitter, onProgress),
     );
-    const tally = { ...sent.tally, source: (this.#verified.get(block) as Verified).samples };
+    const verified = this.#verified.get(block) as Verified;
+    this.#sent.push([block.meta.ulid, block.meta, verified]);
+    const tally = { ...sent.tally, source: verified.samples };
     this.#verdict.add(tally, probes);
     for (const loss of losses) this.#verdict.lose(loss);
     // A changed retention or a later run may let the others in, and a loss must be reported again.

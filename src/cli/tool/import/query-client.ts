@@ -9,7 +9,7 @@ import { selectorText } from "../../../promql/syntax/printer.ts";
 import type { HttpAnswer, HttpClient } from "../../../sys/http-client.ts";
 import { CommandError, type CommandMachine } from "../../command.ts";
 import { harmless } from "../table.ts";
-import { reasonOf } from "./upload-client.ts";
+import { Refusal, reasonOf } from "./upload-client.ts";
 
 const TIMEOUT_MS = 150_000;
 const RETRIES_MS = [1_000, 2_000, 4_000, 8_000];
@@ -154,21 +154,20 @@ export class QueryClient {
 }
 
 /**
- * The query API at `--query-url`, or else beside the upload API at `target.url`. A compactor's own address has none, and then
- * the import goes on without.
+ * Finds the query API at `--query-url`, or else beside the upload API at `target.url`. An import needs it, because an upload hides
+ * stored samples that have the same time and another value, and only a query shows those.
  */
 export async function connectQueries(
   flag: string | undefined,
   target: { url: string; tenant: string | undefined; http: HttpClient },
-  machine: Pick<CommandMachine, "clock" | "err">,
-): Promise<QueryClient | undefined> {
+  machine: Pick<CommandMachine, "clock">,
+): Promise<QueryClient> {
   const queries = new QueryClient({ ...target, url: flag ?? `${target.url}/prometheus` }, machine);
   const found = await queries.check();
   if (found === undefined) return queries;
-  const text = `cannot query ${queries.url} (${found.problem}). Pass the URL of Grafana's data source as --query-url, and a token with the scope read`;
-  if (flag !== undefined || found.isPassing) throw new CommandError(text);
-  machine.err(`warning: the data will not be read back, nor compared with the tenant's: ${text}`);
-  return undefined;
+  const text = `cannot query ${queries.url} (${found.problem}), so the source cannot be compared with the tenant's samples. Nothing was uploaded.
+Pass a token with the scopes write and read. If --url serves no queries, pass the URL of Grafana's data source as --query-url.`;
+  throw flag !== undefined || found.isPassing ? new CommandError(text) : new Refusal(text);
 }
 
 /** Several times faster than a schema for each point. */

@@ -17,8 +17,6 @@ import { Refusal } from "./upload-client.ts";
 const DAY_MS = 86_400_000;
 /** One or two are a gap that the other side fills, or a failover. */
 const ALTERNATIONS_MIN = 3;
-export const UNCHECKED_REPLICA =
-  "Without queries, the import cannot tell whether the tenant has the other replica's samples. Pass --query-url, or else --allow-overlap.";
 const OVERRIDE = "To store both all the same, pass --allow-overlap.";
 
 /** A block or a WAL. */
@@ -36,7 +34,7 @@ export interface SourcePart {
 /** Compares the parts with the tenant's samples, and with each other. Throws a Refusal. */
 export async function refuseReplicas(
   parts: readonly SourcePart[],
-  queries: QueryClient | undefined,
+  queries: QueryClient,
 ): Promise<void> {
   for (const part of parts) {
     const others = parts.filter(
@@ -47,7 +45,7 @@ export async function refuseReplicas(
     );
     for (const { labels, times } of await part.some()) {
       const full = { labels: withExternal(labels, part.external), times };
-      if (queries !== undefined) await refuseStoredReplica(part.name, full, queries);
+      await refuseStoredReplica(part.name, full, queries);
       for (const other of others) {
         if (formatLabels(withExternal(labels, other.external)) !== formatLabels(full.labels))
           continue;

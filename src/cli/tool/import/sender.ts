@@ -3,6 +3,7 @@ import { pushAll } from "../../../base/arrays.ts";
 import { SampleCodec } from "../../../tsdb/block/sample-codec.ts";
 import { harmless } from "../table.ts";
 import { DaySplitter, type SplitterOptions } from "./day-splitter.ts";
+import type { Uploads } from "./dry-uploads.ts";
 import type { ExternalLabels } from "./external-labels.ts";
 import { countConflicts, type Finding, SplitSeries } from "./merged-series.ts";
 import type { OverlappingBlocks } from "./overlapping-blocks.ts";
@@ -11,7 +12,6 @@ import type { Probe } from "./probes.ts";
 import { emptyTally, type Tally } from "./resume-file.ts";
 import type { Scratch } from "./spill.ts";
 import type { Comparison, StoredValues } from "./stored-values.ts";
-import type { UploadClient } from "./upload-client.ts";
 
 export interface Sent {
   readonly tally: Tally;
@@ -26,18 +26,12 @@ export interface Sent {
 export class Sender {
   readonly #options: SplitterOptions;
   readonly #scratch: Scratch;
-  readonly #client: UploadClient;
+  readonly #client: Uploads;
   readonly #blocks: PartBlocks;
-  readonly #stored: StoredValues | undefined;
+  readonly #stored: StoredValues;
   readonly #codec = new SampleCodec();
 
-  /** `stored`: if the tenant can be queried. */
-  constructor(
-    options: SplitterOptions,
-    scratch: Scratch,
-    client: UploadClient,
-    stored: StoredValues | undefined,
-  ) {
+  constructor(options: SplitterOptions, scratch: Scratch, client: Uploads, stored: StoredValues) {
     this.#stored = stored;
     this.#options = options;
     this.#scratch = scratch;
@@ -65,7 +59,7 @@ export class Sender {
       await split.endPart();
       const block = await this.#blocks.build(part, labels, async (set, merged) => {
         if (merged !== set) countConflicts(set, this.#codec, conflicts);
-        await this.#stored?.compare(merged, compared);
+        await this.#stored.compare(merged, compared);
         await others?.add(merged);
       });
       await upload;

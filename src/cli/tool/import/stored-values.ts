@@ -31,31 +31,38 @@ export interface Comparison {
 export class StoredValues {
   readonly #queries: QueryClient;
   readonly #sinceMs: number;
+  readonly #hiddenBeforeMs: number;
   readonly #codec = new SampleCodec();
   /** Whether the tenant had series on a day before this import uploaded any. */
   readonly #hadDay = new Map<number, boolean>();
 
-  /** Undefined if the tenant cannot be queried. */
-  static of({ queries, limits, nowMs }: Target): StoredValues | undefined {
-    return queries && new StoredValues(queries, limits ? exactSinceMs(limits, nowMs) : 0);
-  }
-
-  private constructor(queries: QueryClient, sinceMs: number) {
+  constructor({ queries, limits, nowMs }: Target) {
     this.#queries = queries;
-    this.#sinceMs = sinceMs;
+    this.#sinceMs = limits ? exactSinceMs(limits, nowMs) : 0;
+    this.#hiddenBeforeMs = nowMs - (limits?.max_query_lookback || Infinity);
   }
 
   /** `set` lies within one day, and the chunks of a series do not overlap. */
   async compare(set: EncodedSeriesSet, found: Comparison): Promise<void> {
     const minTimeMs = Math.max(minOf(set.chunkMinTimesMs), Math.ceil(this.#sinceMs));
     const range = { minTimeMs, maxTimeMs: maxOf(set.chunkMaxTimesMs) };
-    if (minTimeMs > range.maxTimeMs || !(await this.#mayHaveDay(dayOf(minTimeMs)))) return;
+    if (minTimeMs > range.maxTimeMs) return;
+    if (minTimeMs < this.#hiddenBeforeMs) this.#countHidden(set, minTimeMs, found);
+    if (!(await this.#mayHaveDay(dayOf(minTimeMs)))) return;
     for (let from = 0, to = 0; from < set.seriesCount; from = to) {
       for (let samples = 0; to < set.seriesCount && samples < SAMPLES_AT_ONCE; to++) {
         samples += samplesOf(set, to);
       }
       await this.#compareSeries(set, [from, to], range, found);
     }
+  }
+
+  /** A query returns nothing for these times, whatever the tenant has. */
+  #countHidden(set: EncodedSeriesSet, minTimeMs: number, { uncompared }: Comparison): void {
+    const range = { minTimeMs, maxTimeMs: this.#hiddenBeforeMs - 1 };
+    for (let series = 0; series < set.seriesCount; series++)
+      uncompared.count += this.#codec.decode(chunksOf(set, series, range)).times.length;
+    uncompared.example ??= `max_query_lookback keeps queries from the time before ${secondText(this.#hiddenBeforeMs)}`;
   }
 
   async #mayHaveDay(day: number): Promise<boolean> {

@@ -90,6 +90,15 @@ export class UploadClient {
       : { problem: reasonOf(answer) };
   }
 
+  /** What an upload must meet, as JSON. Undefined if the server is too old to say. */
+  async conditions(): Promise<unknown> {
+    const call = { method: "GET", path: "upload/conditions" } as const;
+    const answer = await this.#retrying(call);
+    if (answer.status === 404) return undefined;
+    if (answer.status !== 200) throw this.#failure(call, answer);
+    return tryParseJson(answer.body);
+  }
+
   async has(ulid: string): Promise<boolean> {
     const answer = await this.#retrying(checkOf(ulid));
     return CHECK.safeParse(tryParseJson(answer.body)).data?.result === "complete";

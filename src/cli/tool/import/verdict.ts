@@ -3,6 +3,7 @@
  * and queries return what was stored.
  */
 import { secondText } from "../../../base/time-text.ts";
+import { formatNumberOf } from "../../../ui/format.ts";
 import { type CommandMachine, EXIT, type ExitCode } from "../../command.ts";
 import type { Probe } from "./probes.ts";
 import type { QueryClient } from "./query-client.ts";
@@ -14,8 +15,7 @@ import { queryableSinceMs, type TenantLimits } from "./tenant-limits.ts";
 const PROBES_MAX = 2048;
 
 export interface Target {
-  /** Undefined if the tenant cannot be queried. */
-  readonly queries: QueryClient | undefined;
+  readonly queries: QueryClient;
   readonly limits: TenantLimits | undefined;
   /** As the Sender has it. */
   readonly nowMs: number;
@@ -62,21 +62,32 @@ export class Verdict {
     this.#machine.err(`warning: ${text.split("\n")[0]}`);
   }
 
-  /** Ends a dry run. */
-  concludeDry(): ExitCode {
+  /** Ends a dry run, with the exit status that the import would have. */
+  concludeDry({ nowMs }: Target): ExitCode {
+    this.#noteMisdated(nowMs);
     this.#printSkipped();
-    return this.#end(true);
+    this.#machine.out(`Would import ${this.#samples} samples. Nothing was uploaded.`);
+    return this.#end(this.#samples > 0);
+  }
+
+  get #samples(): number {
+    const { source, duplicate, misdated, expired } = this.#tally;
+    return source - duplicate - misdated - expired;
+  }
+
+  #noteMisdated(nowMs: number): void {
+    const { misdated } = this.#tally;
+    if (misdated === 0) return;
+    this.#losses.push(
+      `Left out ${misdated} samples that are before 1970 or after ${secondText(nowMs)}. Import again when their time has come.`,
+    );
   }
 
   /** Compares the counts, reads the data back and prints the result. */
   async conclude(target: Target): Promise<ExitCode> {
     const { out, err } = this.#machine;
-    const { misdated, expired, uncounted } = this.#tally;
-    if (misdated > 0) {
-      this.#losses.push(
-        `Left out ${misdated} samples that are before 1970 or after ${secondText(target.nowMs)}. Import again when their time has come.`,
-      );
-    }
+    const { expired, uncounted } = this.#tally;
+    this.#noteMisdated(target.nowMs);
     const isValidated = target.limits?.compactor_block_upload_validation_enabled ?? true;
     const isCounted = isValidated && uncounted === 0;
     if (!this.#compare(isCounted)) return this.#end(false);
@@ -97,16 +108,18 @@ export class Verdict {
 
   #compare(isCounted: boolean): boolean {
     const { out, err } = this.#machine;
-    const { source, duplicate, conflicting, misdated, expired, uploaded, present } = this.#tally;
+    const { duplicate, conflicting, uploaded, present } = this.#tally;
     const { sentSeries, storedSeries, storedSamples } = this.#tally;
-    out(`Uploaded ${uploaded} blocks; the server had ${present} more already.`);
+    out(
+      `Uploaded ${formatNumberOf(uploaded, "block", "blocks")}; the server had ${present} more already.`,
+    );
     this.#printSkipped();
     if (duplicate > conflicting) {
       out(
         `Merged ${duplicate - conflicting} samples of series that the external labels made equal.`,
       );
     }
-    const samples = source - duplicate - misdated - expired;
+    const samples = this.#samples;
     if (samples === 0) {
       err("Nothing was imported.");
       return false;
@@ -129,11 +142,7 @@ export class Verdict {
   async #readBack({ queries, limits }: Target): Promise<"done" | "skipped" | "failed"> {
     const { out, err, clock } = this.#machine;
     const fromMs = (): number => (limits ? queryableSinceMs(limits, clock.nowMs()) : -Infinity);
-    const read = queries && (await readBack(queries, this.#probes, fromMs, this.#machine));
-    if (read === undefined) {
-      out("Queries see the imported samples now, or in a cluster within 20m.");
-      return "skipped";
-    }
+    const read = await readBack(queries, this.#probes, fromMs, this.#machine);
     if ("problem" in read) {
       err(`Queries do not return what was imported: ${read.problem}. Keep the source.`);
       return "failed";

@@ -233,7 +233,7 @@ test("plausible arguments work or name their cause", async () => {
     [[data, "--url=http://localhost:8080/api/v1/push"], 0, /Would import/],
     [
       [data, "--url=http://localhost:8080/other"],
-      1,
+      2,
       /404.*must be a Muninn that runs a compactor/s,
     ],
     [[data, "--url=s3://bucket"], 2, /--url=s3:/],

@@ -97,9 +97,11 @@ test("the source's blocks are compared with each other, also when queries show n
     await rig.block(2, [seriesOf({ id: "x" }, [1, 2])]);
     await rig.block(3, [seriesOf({ id: "113" }, [undefined, value])]);
     let starts = 0;
-    rig.proxy = async ({ url, form }, pass) => {
+    rig.proxy = async ({ url }, pass) => {
       if (url.endsWith("/start") && ++starts === 3) return { status: 400, body: "interrupted" };
-      return form ? { status: 404, body: "" } : await pass();
+      // Only the comparison with the tenant asks for labels, so the samples can still be read back.
+      const none = { status: 200, body: '{"status":"success","data":[]}' };
+      return url.endsWith("/labels") ? none : await pass();
     };
     assert.match((await rig.run("data")).text, /The import has stopped/);
     const { code, text } = await rig.run("data");

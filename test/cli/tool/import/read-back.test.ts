@@ -1,5 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { changeDeletions } from "../../../../src/blocks/deletions/deletions-store.ts";
+import { tenantDeletionMark } from "../../../../src/blocks/layout.ts";
+import { encodeTenantDeletion } from "../../../../src/compactor/deletion/tenant-mark.ts";
 import type { HttpAnswer } from "../../../../src/sys/http-client.ts";
 import { DAY_MS, NOW_MS, Rig } from "./fixture.ts";
 
@@ -48,19 +51,56 @@ test("an import waits until a cluster shows its blocks", async () => {
   assert.match(text, /Queries return the 2 samples .*\nThe counts match\.$/);
 });
 
-test("samples that the tenant's limits hide are not expected", async () => {
+test("samples that max_query_lookback hides are not expected back, and count as unchecked", async () => {
   const hide = (answer: HttpAnswer): HttpAnswer => (answer.body.includes('"9"') ? EMPTY : answer);
   const rig = await rigWith(hide, { maxQueryLookbackMs: 5 * DAY_MS });
-  assert.match((await rig.run("data")).text, /Queries return the 1 samples .*\nThe counts match/);
+  const { code, text } = await rig.run("data");
+  assert.equal(code, 1, text);
+  assert.match(text, /Queries return the 1 samples .*1 samples were not compared.*lookback/s);
 });
 
-test("without a query API the verdict says so, and --query-url names one", async () => {
+test("an import that cannot query is refused before the upload", async () => {
   const rig = await rigWith((answer) => answer);
-  rig.proxy = async ({ form }, pass) => (form ? { status: 404, body: "" } : await pass());
-  const { code, text } = await rig.run("data");
-  assert.equal(code, 0, text);
-  assert.match(text, /--query-url.*The counts match, but nothing was read back\.$/s);
+  for (const status of [403, 404]) {
+    rig.proxy = async ({ form }, pass) => (form ? { status, body: "" } : await pass());
+    for (const words of [["data"], ["data", "--dry-run"], ["http://source:9090/api/v1/read"]]) {
+      const { code, text } = await rig.run(...words);
+      assert.equal(code, 1, text);
+      assert.match(text, /Nothing was uploaded.*scopes write and read.*--query-url/s);
+    }
+  }
+  assert.deepEqual((await rig.stored()).metas, []);
   const named = await rig.run("data", "--query-url=localhost:8080/other");
   assert.equal(named.code, 2);
   assert.match(named.text, /cannot query http:\/\/localhost:8080\/other/);
+});
+
+test("a dry run fails where the import would", async () => {
+  const rig = new Rig({ compactorBlocksRetentionPeriodMs: 10 * DAY_MS });
+  const block = (number: number, ageMs: number, value: number): Promise<string> =>
+    rig.block(number, [[{ __name__: "m" }, [[NOW_MS - ageMs, value]]]]);
+  assert.equal((await rig.run(await block(1, DAY_MS, 1))).code, 0);
+  const [minTimeMs, maxTimeMs] = [NOW_MS - 4 * DAY_MS, NOW_MS - 2 * DAY_MS];
+  const deletion = {
+    id: "01ARZ3NDEKTSV4RRFFQ69G5FAV",
+    minTimeMs,
+    maxTimeMs,
+    requestedAtMs: NOW_MS,
+  };
+  await changeDeletions(rig.bucket, "t", () => [{ ...deletion, selectors: ["m"] }]);
+  const spared = await rig.block(6, [[{ __name__: "other" }, [[minTimeMs, 1]]]]);
+  assert.equal((await rig.run(spared, "--dry-run")).code, 0);
+  for (const [source, expected] of [
+    [await block(5, 3 * DAY_MS, 1), /the series deletion \w+ is still active/],
+    [await block(2, DAY_MS, 2), /1 samples differ from those that the tenant has/],
+    [await block(3, -DAY_MS, 1), /Left out 1 samples that are before 1970 or after/],
+    [await block(4, 20 * DAY_MS, 1), /Would import 0 samples/],
+  ] as const) {
+    const { code, text } = await rig.run(source, "--dry-run");
+    assert.match(text, expected);
+    assert.equal(code, 1, text);
+  }
+  await rig.bucket.put(tenantDeletionMark("t"), encodeTenantDeletion({ requestedAtMs: NOW_MS }));
+  assert.match((await rig.run(spared, "--dry-run")).text, /the tenant is being deleted/);
+  assert.equal((await rig.stored()).metas.length, 1);
 });

@@ -150,7 +150,7 @@ test("an interrupted import resumes with the first unfinished day", async () => 
   await assertStopped(rig, /the same command resumes it.*status 503: away/s, SOURCE);
   rig.refuse = () => undefined;
   const text = await assertImported(rig, SOURCE);
-  assert.match(text, /Uploaded 1 blocks; the server had 2 more already/);
+  assert.match(text, /Uploaded 1 block; the server had 2 more already/);
   assert.match(text, /Resuming: 2024-10-02 is done/);
   assert.deepEqual(await rig.disk.list("work"), []);
 });

@@ -6,14 +6,14 @@ import { CommandError, type CommandMachine, type ExitCode } from "../../../comma
 import { harmless } from "../../table.ts";
 import type { SeriesTimes } from "../block-lookup.ts";
 import { connect, type Destination } from "../destination.ts";
+import { dryUploads } from "../dry-uploads.ts";
 import type { ImportJob } from "../importer.ts";
 import { Progress } from "../progress.ts";
-import { refuseStoredReplica, UNCHECKED_REPLICA, withExternal } from "../replica-check.ts";
+import { refuseStoredReplica, withExternal } from "../replica-check.ts";
 import { ResumeFile } from "../resume-file.ts";
 import { Sender } from "../sender.ts";
 import { StoredValues } from "../stored-values.ts";
 import { expiryMs, limitWarnings, pairLabels } from "../tenant-limits.ts";
-import { Refusal } from "../upload-client.ts";
 import { Verdict } from "../verdict.ts";
 import { DayReader } from "./day-reader.ts";
 import { ExactValues } from "./exact-values.ts";
@@ -49,7 +49,6 @@ export class UrlImporter {
   readonly #sender: Sender;
   readonly #resume: ResumeFile;
   readonly #counts = noCounts();
-  #expired = 0;
 
   static async run(job: UrlJob, machine: CommandMachine): Promise<ExitCode> {
     const importer = new UrlImporter(job, await connect(job, machine), machine);
@@ -73,12 +72,13 @@ export class UrlImporter {
       maxTimeMs: Math.min(source.range.maxTimeMs, this.#nowMs - 1),
     };
     this.#labels = new SeriesLabels(job, limits && pairLabels(limits));
-    const exact =
-      source.roundsValues && queries ? new ExactValues(queries, labels, machine) : undefined;
+    const exact = source.roundsValues ? new ExactValues(queries, labels, machine) : undefined;
     this.#spool = new Spool(scratch, this.#labels, exact);
     this.#reader = new DayReader(source, this.#spool, machine);
-    const stored = StoredValues.of({ queries, limits, nowMs: this.#nowMs });
-    this.#sender = new Sender({ nowMs: this.#nowMs, partBytesMax }, scratch, client, stored);
+    const target = { queries, limits, nowMs: this.#nowMs };
+    const stored = new StoredValues(target);
+    const uploads = job.isDryRun ? dryUploads(client, target) : client;
+    this.#sender = new Sender({ nowMs: this.#nowMs, partBytesMax }, scratch, uploads, stored);
     const identity = [job.identity, client.url, [...labels], [...job.removedLabels]];
     this.#resume = new ResumeFile(machine.fileSystem, job.workDirectory, identity);
   }
@@ -109,12 +109,10 @@ export class UrlImporter {
     out(
       `The source returned ${isPart ? "the selected " : ""}samples from the day of ${secondText(oldestMs).slice(0, 10)} to ${end}. If remote_write begins after that, import again to close the gap.`,
     );
-    if (this.#job.isDryRun) {
-      out(`Would import ${samples - this.#expired} samples. Nothing was uploaded.`);
-      return this.#verdict.concludeDry();
-    }
+    const target = { queries, limits, nowMs: this.#nowMs };
+    if (this.#job.isDryRun) return this.#verdict.concludeDry(target);
     await this.#resume.discard();
-    return await this.#verdict.conclude({ queries, limits, nowMs: this.#nowMs });
+    return await this.#verdict.conclude(target);
   }
 
   #reportChanged(): void {
@@ -155,9 +153,10 @@ export class UrlImporter {
         if (!wasEmpty) found.oldestMs = day.minTimeMs;
       }
     } catch (error) {
-      this.#machine.err(
-        "The import has stopped. Once the cause is fixed, the same command resumes it.",
-      );
+      if (!this.#job.isDryRun)
+        this.#machine.err(
+          "The import has stopped. Once the cause is fixed, the same command resumes it.",
+        );
       throw error;
     }
     return found;
@@ -221,13 +220,9 @@ export class UrlImporter {
     const { limits, labels } = this.#destination;
     const isExpired = limits !== undefined && day.maxTimeMs + 1 < expiryMs(limits, this.#nowMs);
     const check = (examples: readonly SeriesTimes[]) => this.#refuseReplica(examples);
-    if (isExpired || this.#job.isDryRun) {
-      const source = this.#distinct(
-        await this.#reader.read(day, undefined, onProgress, isExpired ? undefined : check),
-      );
-      const expired = isExpired ? source : 0;
-      this.#verdict.add({ source, expired });
-      this.#expired += expired;
+    if (isExpired) {
+      const source = this.#distinct(await this.#reader.read(day, undefined, onProgress));
+      this.#verdict.add({ source, expired: source });
       return source;
     }
     let counts = noCounts();
@@ -245,7 +240,7 @@ export class UrlImporter {
       day.maxTimeMs < this.#nowMs - DAY_MS &&
       tally.expired + counts.conflicting + counts.undelivered + counts.renamed + losses.length ===
         0;
-    if (lastUlid !== undefined && isFinal) {
+    if (lastUlid !== undefined && isFinal && !this.#job.isDryRun) {
       const { repeated } = counts;
       await this.#resume.add(keyOf(day), { lastUlid, tally, probes: probes.slice(-1), repeated });
     }
@@ -255,10 +250,6 @@ export class UrlImporter {
   async #refuseReplica(examples: readonly SeriesTimes[]): Promise<void> {
     const { queries, labels: external } = this.#destination;
     if (this.#job.allowsOverlap) return;
-    if (queries === undefined) {
-      if (this.#labels.replicas.size > 0) throw new Refusal(UNCHECKED_REPLICA);
-      return;
-    }
     for (const { labels, times } of examples) {
       const series = { labels: withExternal(labels, external), times };
       await refuseStoredReplica(this.#job.source.client.url, series, queries);
