@@ -17,6 +17,7 @@ import { SENDERS_CALLS } from "../rpc/calls/status.ts";
 import { routesOf } from "../rpc/http/call.ts";
 import { headChunkMetrics } from "../tsdb/head-chunks/metrics.ts";
 import { walMetrics } from "../tsdb/wal/metrics.ts";
+import { serveClusterFlush } from "./cluster-flush.ts";
 import { exemplarMetadataStoreModule } from "./exemplar-metadata-store-module.ts";
 import { markNewWal } from "./listen-address.ts";
 import { type Module, moduleOf } from "./module.ts";
@@ -41,6 +42,7 @@ export const ingesterModules: readonly Module<Parts>[] = [
       "cluster",
       "rings",
       "rpc",
+      "http",
     ],
     (context, parts) => {
       const { config, machine, registry } = context;
@@ -103,7 +105,7 @@ export const ingesterModules: readonly Module<Parts>[] = [
       const own = { rings, member, ingester: part, limits, isSingleProcess };
       const { records, coverage } = bucketRecords(
         context,
-        { ...own, manifest, gate: bucketGate },
+        { ...own, manifest, gate: bucketGate, url: () => parts.http.url },
         bucket.bucketFor("ingester"),
       );
       const options = { ...lifecyclerOptions(config), sharesBucket: sharesBucket(context) };
@@ -159,9 +161,11 @@ export const ingesterModules: readonly Module<Parts>[] = [
 
   module(
     "ingesterRing",
-    ["ingester", "exemplarMetadataStore", "repair", "http"],
-    (_context, { ingester: { lifecycler }, http }) => {
-      http.routes((app) => registerLifecycleRoutes(app, lifecycler));
+    ["ingester", "exemplarMetadataStore", "repair", "http", "bucket", "rings", "rpc"],
+    ({ machine }, parts) => {
+      const { lifecycler } = parts.ingester;
+      parts.http.routes((app) => registerLifecycleRoutes(app, lifecycler));
+      serveClusterFlush(parts, machine.clock);
       return {
         part: lifecycler,
         start: () => lifecycler.ready(),

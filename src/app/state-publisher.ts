@@ -77,7 +77,11 @@ export function statePublisher(
 /** Builds the components that keep the disk's record in the bucket and remember which blocks the bucket had. */
 export function bucketRecords(
   context: Context,
-  parts: PublisherParts & { readonly manifest: Manifest; readonly gate: BucketGate },
+  parts: PublisherParts & {
+    readonly manifest: Manifest;
+    readonly gate: BucketGate;
+    readonly url?: () => string;
+  },
   bucket: Bucket,
 ): { readonly records: DiskRecords; readonly coverage: Coverage } {
   const { rings, member, ingester, isSingleProcess, limits, manifest, gate } = parts;
@@ -94,6 +98,7 @@ export function bucketRecords(
     isFlushed: () => gate.mismatch === undefined && isFlushed(ingester),
     readWalEnd: () => readWalEnd(fileSystem, context.config.ingester.wal.dir),
     onBucketBehind: suspect,
+    url: parts.url,
   });
   const coverage: Coverage = new Coverage({
     ...{ bucket, clock, logger },

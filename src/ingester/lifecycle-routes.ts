@@ -17,9 +17,8 @@ export function registerLifecycleRoutes(app: FastifyInstance, lifecycler: Lifecy
     ...options,
     config: { access: "operator", changesStateOnGet: () => true },
     handler: async (request, reply) => {
-      const { tenant } = request.query as { tenant?: string | string[] };
       liftWriteTimeout(request);
-      await lifecycler.flush([tenant ?? []].flat());
+      await lifecycler.flush(tenantsOf(request));
       return reply.code(204).send();
     },
   });
@@ -83,8 +82,13 @@ export function registerLifecycleRoutes(app: FastifyInstance, lifecycler: Lifecy
   });
 }
 
+/** The tenants that a flush names. */
+export function tenantsOf({ query }: FastifyRequest): string[] {
+  return [(query as { tenant?: string | string[] }).tenant ?? []].flat();
+}
+
 /** Flushing a large head takes minutes, and the caller needs to know how it ended. */
-function liftWriteTimeout({ socket }: FastifyRequest): void {
+export function liftWriteTimeout({ socket }: FastifyRequest): void {
   if (socket.timeout) socket.setTimeout(0);
 }
 

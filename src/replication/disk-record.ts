@@ -27,6 +27,8 @@ const schema = z.object({
   sequence: z.int().nonnegative().default(0),
   quorum: z.object({ copies: z.int(), zones: z.int() }).default(SINGLE_REPLICA),
   flushed: z.boolean().default(false),
+  /** The HTTP address on its own machine, at which tools ask for a flush. */
+  url: z.string().optional(),
 });
 
 export type RecordContent = z.infer<typeof schema>;

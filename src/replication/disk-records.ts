@@ -56,6 +56,7 @@ export interface DiskRecordsDependencies {
   readonly readWalEnd: () => Promise<string | undefined>;
   /** Called when the bucket has lost what this disk wrote. It is awaited before the record that shows this is overwritten. */
   readonly onBucketBehind: () => Promise<void>;
+  readonly url?: (() => string) | undefined;
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
@@ -325,6 +326,7 @@ export class DiskRecords {
         quorum,
         until_ms: hasNews ? untilMs : (stored?.until_ms ?? 0),
         flushed,
+        url: this.#deps.url?.(),
       };
       await this.#put(id, JSON.stringify(content));
       this.#isOpen = !flushed;

@@ -234,4 +234,5 @@ export const EXAMPLES = {
   MEMBER,
   QUERIES,
   OTLP,
+  FLUSH: [["flush", [["t"]], undefined]] as Example[],
 };

@@ -17,6 +17,7 @@ import {
   SIDECAR_EXEMPLAR_CALLS,
   sidecarExemplarRoutes,
 } from "../../src/rpc/calls/exemplars-metadata.ts";
+import { FLUSH_CALLS } from "../../src/rpc/calls/flush.ts";
 import { otlpCalls } from "../../src/rpc/calls/otlp.ts";
 import { QUERIES_CALLS } from "../../src/rpc/calls/queries.ts";
 import { REPAIR_CALLS } from "../../src/rpc/calls/repair.ts";
@@ -102,6 +103,7 @@ const SERVICES: Record<keyof typeof EXAMPLES, Service> = {
   MEMBER: plain<MemberStatus & Senders>({ ...STATUS_CALLS, ...SENDERS_CALLS }),
   QUERIES: plain(QUERIES_CALLS),
   OTLP: plain(otlpCalls(7_000)),
+  FLUSH: plain(FLUSH_CALLS),
 };
 
 /** Forwards connections to the port, and keeps what passes. */
