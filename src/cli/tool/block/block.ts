@@ -28,14 +28,14 @@ For dump:
   --min-time=MS        only samples from this time on, in Unix milliseconds
   --max-time=MS        only samples until this time
 
-Exit status: 0 done; 1 the block is corrupt, has chunks that cannot be decoded, or its copy failed verification;
-2 there is no block, or the arguments are invalid.`;
+Exit status: 0 done; 1 the block is corrupt, has chunks that cannot be decoded, or its copy failed verification,
+or nothing matched; 2 there is no block, or the arguments are invalid.`;
 
 type Verb = (
   block: Block,
   blockArguments: BlockArguments,
   machine: CommandMachine,
-) => Promise<void>;
+) => Promise<ExitCode>;
 
 const VERBS: ReadonlyMap<string, Verb> = new Map([
   ["inspect", inspect],
@@ -49,12 +49,11 @@ export async function blockTool(
 ): Promise<ExitCode> {
   const [verb = "", ...rest] = argv;
   const run = verbOf(VERBS, verb, BLOCK_HELP);
-  const { directory, ...blockArguments } = parseBlockArguments(verb, rest, machine);
+  const { directory, ...blockArguments } = parseBlockArguments(verb, rest);
   let local: LocalBlock | undefined;
   try {
     local = await openLocalBlock(machine.fileSystem, directory);
-    await run(local.block, blockArguments, machine);
-    return EXIT.ok;
+    return await run(local.block, blockArguments, machine);
   } catch (error) {
     if (isMissing(error)) {
       throw new CommandError(
@@ -82,14 +81,13 @@ const VERB_OF_FLAG = { top: "inspect", match: "dump", "min-time": "dump", "max-t
 function parseBlockArguments(
   verb: string,
   argv: readonly string[],
-  { err }: CommandMachine,
 ): BlockArguments & { directory: string } {
   const { values, positionals } = parseFlags({
     args: [...argv],
     allowPositionals: true,
     options: {
       top: { type: "string" },
-      match: { type: "string" },
+      match: { type: "string", multiple: true },
       "min-time": { type: "string" },
       "max-time": { type: "string" },
     },
@@ -99,15 +97,17 @@ function parseBlockArguments(
     throw new CommandError(`name the directory of one block: the one that has its ${META_FILE}`);
   }
   for (const [flag, owner] of Object.entries(VERB_OF_FLAG)) {
-    if (flag in values && owner !== verb) err(`warning: --${flag} has an effect only on ${owner}`);
+    if (flag in values && owner !== verb)
+      throw new CommandError(`--${flag} has an effect only on ${owner}`);
   }
-  if (target !== undefined && verb !== "rewrite") {
-    err(`warning: ${verb} reads one block, so ${target} is left out`);
-  }
+  if (target !== undefined && verb !== "rewrite")
+    throw new CommandError(`${verb} reads one block: run it again for ${target}`);
+  if ((values.match?.length ?? 0) > 1)
+    throw new CommandError("--match takes one selector: run the command once for each");
   return {
     directory: directory.replace(/(?<=.)\/+$/, ""),
     target,
-    match: values.match,
+    match: values.match?.[0],
     top: topOf(values.top),
     minTimeMs: numberOf("min-time", values["min-time"] ?? "-Infinity"),
     maxTimeMs: numberOf("max-time", values["max-time"] ?? "Infinity"),

@@ -12,7 +12,7 @@ import type { Block } from "../../../tsdb/block/block.ts";
 import { isLossless } from "../../../tsdb/block/lossless.ts";
 import { SampleCodec } from "../../../tsdb/block/sample-codec.ts";
 import { chunksOf } from "../../../tsdb/block/series-chunks.ts";
-import { CommandError, type CommandMachine } from "../../command.ts";
+import { CommandError, type CommandMachine, EXIT, type ExitCode } from "../../command.ts";
 import type { BlockArguments } from "./block-arguments.ts";
 import { sampleText } from "./sample-text.ts";
 
@@ -22,18 +22,13 @@ export async function dump(
   block: Block,
   range: BlockArguments,
   { out, err }: CommandMachine,
-): Promise<void> {
+): Promise<ExitCode> {
   if ((block.meta.thanos?.resolutionMs ?? 0) > 0 && !isLossless(block.meta)) {
     throw new CommandError("a downsampled block has aggregates, not samples: dump the raw block");
   }
-  const { minTimeMs, maxTimeMs } = block.meta;
-  if (Math.max(minTimeMs, range.minTimeMs) > Math.min(maxTimeMs, range.maxTimeMs)) {
-    err(
-      `warning: --min-time and --max-time select nothing of the block, which is from ${minTimeMs} to ${maxTimeMs} in Unix milliseconds`,
-    );
-  }
   const codec = new SampleCodec();
   let skipped: string | undefined;
+  let hasSamples = false;
   for await (const set of setsOf(block, range)) {
     const opaque = findOpaqueChunk(set, range);
     if (opaque !== undefined) skipped ??= describeOpaqueChunk(set, opaque);
@@ -47,10 +42,17 @@ export async function dump(
         (timeMs, i) => `${labels} ${sampleText(samples, i)} ${timeMs}`,
       );
       if (lines.length > 0) out(lines.join("\n"));
+      hasSamples ||= lines.length > 0;
     }
   }
-  if (skipped === undefined) return;
-  throw new OpError("unsupported-chunk-encoding", `the dump is incomplete: ${skipped}`);
+  if (skipped !== undefined)
+    throw new OpError("unsupported-chunk-encoding", `the dump is incomplete: ${skipped}`);
+  const isPart =
+    range.match !== undefined || range.minTimeMs > -Infinity || range.maxTimeMs < Infinity;
+  if (hasSamples || !isPart) return EXIT.ok;
+  const { minTimeMs, maxTimeMs } = block.meta;
+  err(`no sample matches; the block is from ${minTimeMs} to ${maxTimeMs} in Unix milliseconds`);
+  return EXIT.refused;
 }
 
 async function* setsOf(

@@ -4,7 +4,7 @@ import { formatDuration } from "../../../base/duration.ts";
 import { timeText } from "../../../base/time-text.ts";
 import type { Block } from "../../../tsdb/block/block.ts";
 import { isLossless } from "../../../tsdb/block/lossless.ts";
-import type { CommandMachine } from "../../command.ts";
+import { type CommandMachine, EXIT, type ExitCode } from "../../command.ts";
 import { type Column, harmless, percent, tableLines } from "../table.ts";
 import type { BlockArguments } from "./block-arguments.ts";
 
@@ -19,7 +19,7 @@ export async function inspect(
   block: Block,
   { top }: Pick<BlockArguments, "top">,
   { out }: CommandMachine,
-): Promise<void> {
+): Promise<ExitCode> {
   for (const line of metaLines(block)) out(line);
   const print = (lines: readonly string[]): void => {
     out("");
@@ -39,6 +39,7 @@ export async function inspect(
       pairs.map(({ text, count }) => [text, String(count)]),
     ),
   );
+  return EXIT.ok;
 }
 
 function metaLines({ meta }: Block): string[] {

@@ -5,14 +5,14 @@ import { kindOfPath } from "../../../config/path-checks.ts";
 import type { Block } from "../../../tsdb/block/block.ts";
 import { type BlockDigest, verifyWrittenBlock } from "../../../tsdb/block/block-digest.ts";
 import { writeBlock } from "../../../tsdb/block/block-writer.ts";
-import { CommandError, type CommandMachine } from "../../command.ts";
+import { CommandError, type CommandMachine, EXIT, type ExitCode } from "../../command.ts";
 import type { BlockArguments } from "./block-arguments.ts";
 
 export async function rewrite(
   block: Block,
   { target }: BlockArguments,
   { fileSystem, out }: CommandMachine,
-): Promise<void> {
+): Promise<ExitCode> {
   if (target === undefined || target === "") {
     throw new CommandError("name the directory for the new block as the second argument");
   }
@@ -43,4 +43,5 @@ export async function rewrite(
     throw error;
   }
   out(`${directory}: ${stats.numSeries} series, ${stats.numSamples} samples`);
+  return EXIT.ok;
 }

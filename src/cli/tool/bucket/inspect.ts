@@ -1,7 +1,7 @@
 /** `muninn tool bucket inspect`: what is in a block, read in place. */
 import { OpError } from "../../../base/errors.ts";
 import { openRemoteBlock } from "../../../blocks/remote-block.ts";
-import { CommandError, type CommandMachine, EXIT, type ExitCode } from "../../command.ts";
+import { CommandError, type CommandMachine, type ExitCode } from "../../command.ts";
 import { inspect as inspectBlock } from "../block/inspect.ts";
 import type { BucketArguments } from "./bucket-arguments.ts";
 import type { Storage } from "./storage.ts";
@@ -19,6 +19,5 @@ export async function inspect(
     const isMissing = error instanceof OpError && error.code === "object-missing";
     throw isMissing ? new CommandError(error.message) : error;
   });
-  await inspectBlock(block, { top }, machine);
-  return EXIT.ok;
+  return await inspectBlock(block, { top }, machine);
 }
