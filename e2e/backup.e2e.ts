@@ -36,7 +36,7 @@ for (const disk of ["an empty disk", "the old disk"]) {
     await site.fillBucket([[3]]);
     await using original = await site.start();
     for (const days of [0.8, 0.1, 0.01]) await site.push(original, days);
-    assert.match(await site.run(backUp), /ok: [1-9]\d* blocks/);
+    assert.match(await site.run(backUp), /ok: [1-9]\d* block/);
     await original.stop("SIGKILL");
     const copied = await readdir(site.at("backup"), { recursive: true });
     assert.doesNotMatch(copied.join(), /bucket-index|muninn-(bucket-id|clock|writers)/);
@@ -85,6 +85,7 @@ test("blocks that retention has deleted return from a backup", { skip }, async (
     async () => (await muninn.metric("cortex_compactor_blocks_cleaned_total")) > 0 || undefined,
   );
   await untilAges(muninn, [3]);
+  assert.match(await site.run(backUp), /^Moved 1 block /m);
 
   await site.override("overrides: {}\n");
   await pollUntil("the period to be corrected", TIMEOUT_MS, async () => {

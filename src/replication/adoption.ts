@@ -47,13 +47,7 @@ export async function adopt(
     forgetDisks = [],
   }: { readonly from?: string | undefined; readonly forgetDisks?: readonly string[] },
 ): Promise<void> {
-  for (const id of forgetDisks) {
-    if ((await bucket.attributes(keyOf(id))) !== undefined) continue;
-    throw new OpError(
-      "not-found",
-      `${bucket.name} has no record of a disk ${id}; nothing was changed`,
-    );
-  }
+  await mustHaveRecords(bucket, forgetDisks);
   if (from !== undefined || forgetDisks.length === 0) {
     const { succeeds = [], count = 0 } = (await readAdoption(bucket)) ?? {};
     const ids = [...new Set([...succeeds, from ?? []].flat())].slice(-SUCCEEDS_MAX);
@@ -61,6 +55,17 @@ export async function adopt(
     await bucket.put(KEY, new TextEncoder().encode(json));
   }
   for (const id of forgetDisks) await bucket.put(keyOf(id), new Uint8Array(0));
+}
+
+/** Throws OpError "not-found" for a disk without a record. */
+export async function mustHaveRecords(bucket: Bucket, diskIds: readonly string[]): Promise<void> {
+  for (const id of diskIds) {
+    if ((await bucket.attributes(keyOf(id))) !== undefined) continue;
+    throw new OpError(
+      "not-found",
+      `${bucket.name} has no record of a disk ${id}; nothing was changed`,
+    );
+  }
 }
 
 export interface TenantDeletions {

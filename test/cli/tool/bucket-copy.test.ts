@@ -5,10 +5,16 @@ import { mkdir, readFile, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { test } from "node:test";
 import { temporaryFolder } from "../../../e2e/harness/folder.ts";
+import { encodeDeletionMark } from "../../../src/blocks/deletion-mark.ts";
+import { changeDeletions } from "../../../src/blocks/deletions/deletions-store.ts";
 import { ID_KEY, readBucketId } from "../../../src/blocks/ingested.ts";
+import { addBlocks } from "../../../src/cli/tool/bucket/copy/add-blocks.ts";
 import { Copier } from "../../../src/cli/tool/bucket/copy/copier.ts";
 import { copyBucket } from "../../../src/cli/tool/bucket/copy/copy-bucket.ts";
+import { SET_ASIDE } from "../../../src/cli/tool/bucket/copy/prune.ts";
 import { tool } from "../../../src/cli/tool/tool.ts";
+import type { Bucket } from "../../../src/objstore/bucket.ts";
+import { prefixed } from "../../../src/objstore/prefixed.ts";
 import { adopt } from "../../../src/replication/adoption.ts";
 import { COPY_RECORD, readRestoreGap } from "../../../src/replication/copy-record.ts";
 import { keyOf } from "../../../src/replication/disk-record.ts";
@@ -62,7 +68,7 @@ async function removeBlock(bucket: MemoryBucket, ulid: string) {
   await bucket.delete(markOf(ulid));
 }
 
-async function contents(bucket: MemoryBucket, prefix = ""): Promise<Record<string, string>> {
+async function contents(bucket: Bucket, prefix = ""): Promise<Record<string, string>> {
   const found: Record<string, string> = {};
   for await (const { key } of bucket.list(prefix))
     found[key] = Buffer.from((await bucket.get(key, 1e6)) ?? []).toString();
@@ -90,6 +96,16 @@ async function copy(from: MemoryBucket, to: MemoryBucket, options: object = {}) 
   const defaults = { isBackup: false, deletesAll: false, nowMs: 10 * HOUR_MS };
   const result = await copyBucket({ from, to }, copier, { ...defaults, ...options });
   return { ...result, ...copier.counts, problems: copier.problems };
+}
+
+async function added(
+  from: MemoryBucket,
+  to: MemoryBucket,
+  ...tenants: string[]
+): Promise<string[]> {
+  const copier = new Copier({ from, to }, () => undefined);
+  await addBlocks({ from, to }, copier, tenants);
+  return copier.problems;
 }
 
 test("a move and a backup take what they need, and a second run writes nothing", async () => {
@@ -177,24 +193,78 @@ test("bytes that the destination changes are noticed, also after an interruption
   assert.deepEqual(await contents(to, "t/"), await contents(from, "t/"));
 });
 
-test("an update removes compacted blocks and withdrawn marks, and the rest only on request", async () => {
+test("a restore gives the last update, and the backup keeps the rest until --delete", async () => {
   const [from, to] = [await source(), new MemoryBucket()];
-  await from.put(TENANT_MARK, text("mark"));
+  const [OTHER_RULE, DELETIONS] = ["rules/u/bnM=/Zw==", "u/series-deletions.json"];
+  await putBlock(from, A, [], "u");
+  for (const key of [TENANT_MARK, markOf(B), OTHER_RULE, DELETIONS]) await from.put(key, text("a"));
   await copy(from, to, { isBackup: true });
+  const before = await contents(from);
+  // A is compacted, B and a group are deleted, the deletion of t is undone, and u is erased.
   await putBlock(from, C, [A]);
   await putBlock(from, "01JAZZ0000000000000000000D", [B], "t/downsampled");
   for (const ulid of [A, B]) await removeBlock(from, ulid);
-  for (const key of [RULE, TENANT_MARK]) await from.delete(key);
-  const { removed, kept } = await copy(from, to, { isBackup: true });
-  assert.deepEqual({ removed, kept }, { removed: 2, kept: 2 });
-  assert.deepEqual((await blocksIn(to)).slice(0, 2), [B, C]);
+  for (const key of [RULE, TENANT_MARK, OTHER_RULE, ...Object.keys(await contents(from, "u/"))])
+    await from.delete(key);
+  const { removed, setAside } = await copy(from, to, { isBackup: true });
+  assert.deepEqual({ removed, setAside }, { removed: 1, setAside: 5 });
+
+  const restored = new MemoryBucket();
+  await copy(to, restored);
+  const { [ID_KEY]: _id, [DISK]: _disk, ...expected } = await contents(from);
+  const { [COPY_RECORD]: _record, ...found } = await contents(restored);
+  assert.deepEqual(found, expected);
+  for (const key of [RULE, DELETIONS, `t/${B}/index`, `u/${A}/meta.json`])
+    assert.equal((await contents(to))[`${SET_ASIDE}/${key}`], before[key]);
+
+  assert.deepEqual(await added(to, restored), []);
   assert.deepEqual(
-    [RULE in (await contents(to)), TENANT_MARK in (await contents(to))],
-    [true, false],
+    await contents(restored, `t/${B}/`),
+    await contents(prefixed(to, SET_ASIDE), `t/${B}/`),
   );
+  assert.deepEqual(await contents(restored, "u/"), {});
+  assert.deepEqual(await added(to, restored, "u"), []);
+  assert.equal((await contents(restored))[`u/${A}/index`], before[`u/${A}/index`]);
+
   await copy(from, to, { isBackup: true, deletesAll: true });
-  for (const prefix of ["t/", "rules/"])
-    assert.deepEqual(await contents(to, prefix), await contents(from, prefix));
+  const { [COPY_RECORD]: _, ...left } = await contents(to);
+  assert.deepEqual(left, expected);
+});
+
+test("an update that fails at any request loses no block that it sets aside", async () => {
+  for (let step = 0, isDone = false; !isDone; step++) {
+    const [from, to, restored] = [await source(), new MemoryBucket(), new MemoryBucket()];
+    await copy(from, to, { isBackup: true });
+    const whole = await contents(from, "t/");
+    await removeBlock(from, A);
+    let calls = 0;
+    to.before = () => assert.ok(calls++ < step, "outage");
+    isDone = (await copy(from, to, { isBackup: true }).catch(() => undefined)) !== undefined;
+    to.before = () => undefined;
+    await copy(from, to, { isBackup: true });
+    assert.deepEqual(await contents(to, "t/"), await contents(from, "t/"));
+    await added(to, restored);
+    assert.deepEqual(await contents(restored), whole);
+  }
+});
+
+test("a block that has lost its meta.json is damage, and no deletion", async () => {
+  const [from, to] = [await source(), new MemoryBucket()];
+  await copy(from, to, { isBackup: true });
+  await from.delete(`t/${A}/meta.json`);
+  assert.match((await copy(from, to, { isBackup: true })).problems.join(), /meta.json is missing/);
+  assert.deepEqual(await blocksIn(to), [A, B]);
+});
+
+test("adding blocks fails if the destination is going to delete them", async () => {
+  const [from, to] = [await source(), await source()];
+  const cause = { reason: "request" } as const;
+  await to.put(markOf(A), encodeDeletionMark(A, { timeMs: 1000, details: "", cause }));
+  const deletion = { id: C, selectors: ["m"], minTimeMs: 0, maxTimeMs: 1, requestedAtMs: 1 };
+  await changeDeletions(to, "t", () => [deletion]);
+  assert.match((await added(from, to)).join(), /--series-deletion=.* is marked for deletion/);
+  await to.put(TENANT_MARK, text("mark"));
+  await assert.rejects(added(from, to), /t is being deleted/);
 });
 
 test("an update keeps a block unless its successors have all of its samples", async () => {
@@ -223,7 +293,7 @@ test("an update keeps a block unless its successors have all of its samples", as
     for (const [i, one] of successors.entries())
       await putBlock(from, i === 0 ? C : D, [A], "t", { ...one });
     assert.deepEqual((await copy(from, to, { isBackup: true })).problems, [], name);
-    assert.equal((await blocksIn(to)).includes(A), !isRemoved, name);
+    assert.equal(`${SET_ASIDE}/t/${A}/meta.json` in (await contents(to)), !isRemoved, name);
   }
 });
 
@@ -339,6 +409,7 @@ test("the command copies between directories and configuration files, and names 
   assert.match(await run(update), /^0 ok/);
   for (const [words, expected] of [
     [[update, "--delete"], /^1 .*what --add-blocks has added/],
+    [[update, `--from=${at("from")}`], /^2 .*filesystem.dir has no effect/],
     [[], /^2 .*needs --to or --from/],
     [["--to=s3://metrics"], /^2 .*configuration file/],
     [[`--to=${at("typo.yaml")}`], /^2 .*typo.yaml/],

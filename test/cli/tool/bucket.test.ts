@@ -112,6 +112,38 @@ test("verify finds what is missing or damaged, and names it", async () => {
   assert.match((await run("verify", "team", NONE)).out, /problem \(missing\)/);
 });
 
+test("verify fails over what makes a server warn or pause, and ls over a block that it cannot show", async () => {
+  const unfinished = {
+    version: 1,
+    kind: "backup",
+    source: "a",
+    backup: { of: "a", complete_until_ms: 0 },
+  };
+  for (const [key, content] of [
+    ["team/series-deletions.json", "{"],
+    ["team/markers/tenant-deletion-mark.json", "{"],
+    [`team/markers/${FIRST}-deletion-mark.json`, "{"],
+    ["__mimir_cluster/muninn-copy.json", JSON.stringify(unfinished)],
+  ] as const) {
+    const { bucket, run } = await fixture();
+    await bucket.put(key, Buffer.from(content));
+    assert.equal((await run("verify")).code, 1, key);
+  }
+  const { bucket, run } = await fixture();
+  await bucket.delete(`other/${FIRST}/meta.json`);
+  assert.equal((await run("verify", "other", FIRST)).code, 1);
+  await bucket.put(`team/${FIRST}/meta.json`, Buffer.from("{"));
+  const { code, err } = await run("ls", "team");
+  assert.deepEqual([code, err.includes(`Left out ${FIRST}`)], [1, true]);
+});
+
+test("lifecycle rules of another folder are neither replaced nor taken for ours", () => {
+  const both = withWantedRule(withWantedRule([], "a/"), "b/");
+  assert.deepEqual([lifecycleFindings(both, "a/"), lifecycleFindings(both, "b/")], [[], []]);
+  assert.deepEqual(withWantedRule(both, "b/"), both);
+  assert.equal(lifecycleFindings(both, "").length, 3);
+});
+
 test("verify accepts a block whose chunks are outside its declared time range", async () => {
   const { bucket, run } = await fixture();
   const key = `team/${FIRST}/meta.json`;

@@ -149,7 +149,6 @@ test("chunks that only the newest Prometheus reads become plain ones", async () 
   assert.equal(code, 0, text);
   const written = times.map((timeMs, i) => [timeMs, String(chunk.columns.values[i])]);
   assert.deepEqual(Object.values(samples), [written]);
-  assert.match(text, /Samples that only the ingesters have are not included/);
 });
 
 test("a corrupt block, no match and wrong words are failures that say why", async () => {
@@ -174,4 +173,21 @@ test("an export from a backup warns of the time that it may lack", async () => {
   await writeCopyRecord(tenant.bucket, { version: 1, kind: "copy", source: "a", backup });
   assert.match((await exported(tenant)).text, /may lack samples after 2026-01-02T00:00:00Z/);
   assert.doesNotMatch((await exported(tenant, "--end=2026-01-02T00:00:00Z")).text, /may lack/);
+});
+
+test("an export fails if the Prometheus of a sidecar has more of the range", async () => {
+  const { tenant } = await tenantWith([LINE]);
+  const claim = {
+    host: "p",
+    expires_at_ms: tenant.clock.nowMs() + 1,
+    uploaded_until_ms: START_MS + DAY_MS,
+  };
+  await tenant.bucket.put(
+    `${TENANT}/sidecar-${"0".repeat(32)}.json`,
+    Buffer.from(JSON.stringify(claim)),
+  );
+  const { code, text } = await exported(tenant);
+  assert.equal(code, 1);
+  const [cure = ""] = /--end=\S+/.exec(text) ?? [];
+  assert.equal((await exported(tenant, cure)).code, 0);
 });

@@ -4,6 +4,7 @@ import { defaultConfig } from "../../../config/defaults.ts";
 import type { Bucket } from "../../../objstore/bucket.ts";
 import {
   listDeletions,
+  mustHaveRecords,
   adopt as record,
   type TenantDeletions,
 } from "../../../replication/adoption.ts";
@@ -36,6 +37,7 @@ export async function adopt(
     for (const line of lines) out(`  ${line}`);
   }
   if (dryRun) {
+    await mustHaveRecords(bucket, forgetDisks);
     out("Nothing was changed.");
     return EXIT.ok;
   }

@@ -99,8 +99,14 @@ export function parseBucketArguments(
   const forgetDisks = (values["forget-disk"] as string | undefined)?.split(",") ?? [];
   if (forgetDisks.some((id) => !/^[\w-]+$/.test(id)))
     throw new CommandError("--forget-disk: IDs are expected, separated by commas");
-  if (verb === "adopt" && tenant !== undefined)
-    throw new CommandError("adopt takes no tenant: it applies to the whole bucket");
+  if ((verb === "adopt" || verb === "lifecycle") && tenant !== undefined)
+    throw new CommandError(`${verb} takes no tenant: it applies to the whole bucket`);
+  if ((verb === "ls" || verb === "dry-run") && blocks.length > 0)
+    throw new CommandError(`${verb} takes no blocks: it shows the whole tenant`);
+  if (values["print"] && values["apply"])
+    throw new CommandError("--apply has no effect with --print, which writes nothing");
+  if (values["remove"] && values["details"] !== undefined)
+    throw new CommandError("--details has no effect with --remove");
   return {
     serverWords,
     from,

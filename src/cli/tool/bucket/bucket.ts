@@ -1,9 +1,10 @@
 /** `muninn tool bucket`: looks at blocks in object storage and marks them, without a server. */
 
 import type { Bucket } from "../../../objstore/bucket.ts";
-import type { CommandMachine, ExitCode } from "../../command.ts";
+import { type CommandMachine, EXIT, type ExitCode } from "../../command.ts";
 import { verbOf } from "../words.ts";
 import { type BucketArguments, parseBucketArguments } from "./bucket-arguments.ts";
+import { FLUSH_HELP } from "./flush-help.ts";
 import { inspect } from "./inspect.ts";
 import { lifecycle } from "./lifecycle.ts";
 import { ls } from "./ls.ts";
@@ -65,9 +66,12 @@ For adopt (the warning or error names the IDs):
 For copy (the destination must be empty, or an earlier copy of the source that no server has used):
   --from=PLACE, --to=PLACE   a directory, or a configuration file whose blocks_storage names a bucket;
                        the one that is left out is the bucket of the server's flags
-  --backup             leave out the state of the running cluster, and record the time for a restore
-  --delete             also remove what the source no longer has; otherwise only compacted blocks and withdrawn marks go
-  --add-blocks         only add the blocks that the destination lacks, without their marks; it may be in use
+  --backup             flush all ingesters first, leave out the state of the running cluster, and record the time
+  --delete             remove what the source no longer has, also from earlier runs; otherwise it is set aside in the copy
+  --add-blocks         only add the blocks that the destination lacks, also those set aside, without marks; it may be in use
+
+For copy --backup:
+${FLUSH_HELP}
 
 Exit status: 0 done, or nothing is wrong; 1 something is wrong, or was refused; 2 the command could not be run.`;
 
@@ -110,38 +114,26 @@ export async function bucketTool(
   const run = verbOf(VERBS, verb, BUCKET_HELP);
   const { serverWords, ...bucketArguments } = parseBucketArguments(verb, rest);
   const config = await configOf(serverWords, machine);
-  for (const warning of unusedWords(verb, bucketArguments)) machine.err(`warning: ${warning}`);
   if (!bucketArguments.print) await mustHaveDirectory(config, bucketArguments, machine);
   return await withStorage(config, machine, async (storage) => {
-    if (["ls", "verify", "dry-run"].includes(verb)) {
-      await warnIfEmpty(storage.bucket, bucketArguments.tenant, machine);
+    const { tenant } = bucketArguments;
+    const { bucket } = storage;
+    if (["ls", "verify", "dry-run"].includes(verb) && (await isEmpty(bucket, tenant))) {
+      const text =
+        tenant === undefined
+          ? `${bucket.name} is empty; check the storage flags and the storage prefix`
+          : `${bucket.name} has nothing of the tenant ${tenant}`;
+      // An empty list is the right answer for a new bucket, but a check of nothing proves nothing.
+      const isListed = verb === "ls" && tenant === undefined;
+      machine.err(isListed ? `warning: ${text}` : text);
+      if (!isListed) return EXIT.refused;
     }
     return await run(storage, bucketArguments, machine);
   });
 }
 
-function unusedWords(verb: string, { tenant, blocks, print, apply }: BucketArguments): string[] {
-  return [
-    ...((verb === "ls" || verb === "dry-run") && blocks.length > 0
-      ? [`${verb} takes no blocks: it shows the whole tenant`]
-      : []),
-    ...(verb === "lifecycle" && tenant !== undefined
-      ? ["lifecycle takes no tenant: it applies to the whole bucket"]
-      : []),
-    ...(print && apply ? ["--apply has no effect with --print: nothing is written"] : []),
-  ];
-}
-
-async function warnIfEmpty(
-  bucket: Bucket,
-  tenant: string | undefined,
-  { err }: CommandMachine,
-): Promise<void> {
+async function isEmpty(bucket: Bucket, tenant: string | undefined): Promise<boolean> {
   for await (const _ of bucket.list(tenant === undefined ? "" : `${tenant}/`, { delimiter: "/" }))
-    return;
-  err(
-    tenant === undefined
-      ? `warning: ${bucket.name} is empty; check the storage flags and the storage prefix`
-      : `warning: ${bucket.name} has nothing of the tenant ${tenant}`,
-  );
+    return false;
+  return true;
 }

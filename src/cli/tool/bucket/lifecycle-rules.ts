@@ -36,9 +36,11 @@ export function wantedRule(place: string): LifecycleRule {
   };
 }
 
-/** Rules of others stay; ours replaces one of the same name. */
+/** Ours replaces the one of the same name and folder. That of an installation in another folder stays, as all others do. */
 export function withWantedRule(rules: readonly LifecycleRule[], place: string): LifecycleRule[] {
-  return [...rules.filter(({ ID }) => ID !== RULE_ID), wantedRule(place)];
+  const isTaken = rules.some((rule) => rule.ID === RULE_ID && prefixOf(rule) !== place);
+  const wanted = { ...wantedRule(place), ...(isTaken && { ID: `${RULE_ID}-${place}` }) };
+  return [...rules.filter(({ ID }) => ID !== wanted.ID), wanted];
 }
 
 export function lifecycleFindings(
@@ -50,7 +52,9 @@ export function lifecycleFindings(
   const lacks = (isThere: boolean, text: string): void => {
     if (!isThere) findings.push({ kind: "lacks", text });
   };
-  const some = (has: (rule: LifecycleRule) => boolean): boolean => ours.some(has);
+  // A rule for one tenant's folder can break its blocks, but saves nothing for the others.
+  const some = (has: (rule: LifecycleRule) => boolean): boolean =>
+    ours.some((rule) => place.startsWith(prefixOf(rule)) && has(rule));
   lacks(
     some(({ Transitions = [] }) => Transitions.length > 0),
     "no rule moves old blocks to cheaper storage",
@@ -89,8 +93,13 @@ function whenText(days: number | undefined, date: Date | undefined): string {
 }
 
 /** Our objects have no tags. */
-function concerns({ Filter, Prefix }: LifecycleRule, place: string): boolean {
+function concerns(rule: LifecycleRule, place: string): boolean {
+  const { Filter } = rule;
   if (Filter?.Tag !== undefined || (Filter?.And?.Tags ?? []).length > 0) return false;
-  const prefix = Filter?.Prefix ?? Filter?.And?.Prefix ?? Prefix ?? "";
+  const prefix = prefixOf(rule);
   return prefix.startsWith(place) || place.startsWith(prefix);
+}
+
+function prefixOf({ Filter, Prefix }: LifecycleRule): string {
+  return Filter?.Prefix ?? Filter?.And?.Prefix ?? Prefix ?? "";
 }

@@ -7,7 +7,7 @@ import { NO_COMPACT_MARK_FILE, NO_DOWNSAMPLE_MARK_FILE } from "../../../blocks/l
 import { listTenants } from "../../../blocks/tenants.ts";
 import { formatBytes } from "../../../ui/format.ts";
 import { type CommandMachine, EXIT, type ExitCode } from "../../command.ts";
-import { age, type Column, tableLines } from "../table.ts";
+import { age, type Column, harmless, tableLines } from "../table.ts";
 import type { BucketArguments } from "./bucket-arguments.ts";
 import type { Storage } from "./storage.ts";
 import { readTenantBlocks, sizeOf, type TenantBlocks } from "./tenant-blocks.ts";
@@ -38,7 +38,7 @@ const BLOCKS: readonly Column[] = [
 export async function ls(
   { bucket }: Storage,
   { tenant, json }: BucketArguments,
-  { clock, out }: CommandMachine,
+  { clock, out, err }: CommandMachine,
 ): Promise<ExitCode> {
   const nowMs = clock.nowMs();
   const print = (columns: readonly Column[], rows: readonly Row[]): void => {
@@ -58,8 +58,10 @@ export async function ls(
         out(line);
   };
   if (tenant !== undefined) {
-    print(BLOCKS, blockRows(await readTenantBlocks(bucket, tenant, nowMs), nowMs));
-    return EXIT.ok;
+    const blocks = await readTenantBlocks(bucket, tenant, nowMs);
+    print(BLOCKS, blockRows(blocks, nowMs));
+    for (const { ulid, message } of blocks.damaged) err(harmless(`Left out ${ulid}: ${message}`));
+    return blocks.damaged.length === 0 ? EXIT.ok : EXIT.refused;
   }
   const rows: Row[] = [];
   for (const name of await listTenants(bucket)) {

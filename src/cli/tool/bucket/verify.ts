@@ -4,11 +4,22 @@ import { CorruptionError, errorMessage, OpError } from "../../../base/errors.ts"
 import { mapConcurrently } from "../../../base/map-concurrently.ts";
 import type { ListedBlock, ListedFiles } from "../../../blocks/block-listing.ts";
 import { readTombstones } from "../../../blocks/bucket-tombstones.ts";
-import { blockFile, CHUNKS_DIRECTORY, INDEX_FILE, META_FILE } from "../../../blocks/layout.ts";
+import { readDeletionMark } from "../../../blocks/deletion-mark.ts";
+import { readDeletionHistory } from "../../../blocks/deletions/deletions-store.ts";
+import {
+  blockFile,
+  CHUNKS_DIRECTORY,
+  INDEX_FILE,
+  META_FILE,
+  tenantDeletionMark,
+} from "../../../blocks/layout.ts";
 import { openRemoteBlock } from "../../../blocks/remote-block.ts";
 import { listTenants } from "../../../blocks/tenants.ts";
+import { readTenantDeletion } from "../../../compactor/deletion/tenant-mark.ts";
 import { verifyOpenBlock } from "../../../compactor/jobs/verify-block.ts";
 import type { Bucket } from "../../../objstore/bucket.ts";
+import { readAdoption } from "../../../replication/adoption.ts";
+import { readCopyRecord } from "../../../replication/copy-record.ts";
 import { TOMBSTONES_FILE } from "../../../tsdb/block/block-files.ts";
 import { META_MAX_BYTES, parseBlockMeta } from "../../../tsdb/block/block-meta-json.ts";
 import { formatNumberOf } from "../../../ui/format.ts";
@@ -42,9 +53,16 @@ export async function verify(
 ): Promise<ExitCode> {
   const tenants = tenant === undefined ? await listTenants(bucket) : [tenant];
   const found: Found = { problems: [], notes: [], blockCount: 0 };
+  const { backup } = (await readCopyRecord(bucket)) ?? {};
+  if (backup?.complete_until_ms === 0 && (await readAdoption(bucket)) === undefined) {
+    const text = `${bucket.name} is a backup or a restore that was never finished; run the copy again`;
+    found.problems.push({ kind: "incomplete", text });
+  }
   for (const name of tenants) {
     const all = await readTenantBlocks(bucket, name, clock.nowMs());
     checkWhole(all, blocks, found, clock.nowMs());
+    for (const text of await corruptRecords(bucket, all, blocks))
+      found.problems.push({ kind: "damaged", text });
     const wanted = all.index.blocks.filter(
       ({ ulid }) => blocks.length === 0 || blocks.includes(ulid),
     );
@@ -99,7 +117,7 @@ function checkWhole(
   }
   for (const ulid of partial.filter(isWanted)) {
     const text = `${tenant}/${ulid} has no ${META_FILE}: it is being uploaded or deleted, or was abandoned; the compactor eventually removes it`;
-    notes.push({ kind: "incomplete", text });
+    (wanted.length > 0 ? problems : notes).push({ kind: "incomplete", text });
   }
   if (writtenFault !== undefined) problems.push({ kind: "bucket-index", text: writtenFault });
   else if (written === undefined) {
@@ -109,6 +127,30 @@ function checkWhole(
     const text = `the bucket index of ${tenant} is ${age(nowMs - written.updatedAtMs)} old: is a compactor running?`;
     notes.push({ kind: "bucket-index", text });
   }
+}
+
+/** The servers warn or pause deletion over these. */
+async function corruptRecords(
+  bucket: Bucket,
+  { tenant, listed }: TenantBlocks,
+  wanted: readonly string[],
+): Promise<string[]> {
+  const blocks = [...listed.values()].filter(
+    ({ ulid }) => wanted.length === 0 || wanted.includes(ulid),
+  );
+  const texts = await mapConcurrently(blocks, REQUESTS_MAX, async (block) =>
+    (await readDeletionMark(bucket, block)) === "unreadable"
+      ? [`${block.folder}/${block.ulid}: its deletion mark is corrupt`]
+      : [],
+  );
+  if (wanted.length > 0) return texts.flat();
+  if ((await readTenantDeletion(bucket, tenant)) === "unreadable")
+    texts.push([`${tenantDeletionMark(tenant)} is corrupt`]);
+  await readDeletionHistory(bucket, tenant).catch((error: unknown) => {
+    if (!(error instanceof CorruptionError)) throw error;
+    texts.push([errorMessage(error)]);
+  });
+  return texts.flat();
 }
 
 async function faultOf(

@@ -1,5 +1,7 @@
 /** Chooses the blocks of an export as a query would, and writes their samples as day blocks. */
 
+import * as z from "zod";
+import { pushAll } from "../../../base/arrays.ts";
 import { errorMessage, OpError } from "../../../base/errors.ts";
 import { unlessMissing } from "../../../base/own-files.ts";
 import type { TimeRange } from "../../../base/time-range.ts";
@@ -16,9 +18,12 @@ import type { Bucket } from "../../../objstore/bucket.ts";
 import { finestBlocks, planBlocks, RAW } from "../../../querier/sources/blocks/plan-blocks.ts";
 import { ADOPT, readAdoption } from "../../../replication/adoption.ts";
 import { readCopyRecord } from "../../../replication/copy-record.ts";
+import { readJson } from "../../../replication/disk-record.ts";
 import { CHUNKS_DIRECTORY, META_FILE } from "../../../tsdb/block/block-files.ts";
 import { formatBlockMeta } from "../../../tsdb/block/format-block-meta.ts";
+import { formatNumberOf } from "../../../ui/format.ts";
 import { CommandError, type CommandMachine, EXIT, type ExitCode } from "../../command.ts";
+import type { Flush } from "../bucket/flush.ts";
 import { readTenantBlocks, sizeOf } from "../bucket/tenant-blocks.ts";
 import { DaySplitter } from "../import/day-splitter.ts";
 import { type PartBlock, PartBlocks } from "../import/part-block.ts";
@@ -35,6 +40,8 @@ export interface ExportJob {
   readonly matchers: readonly Matcher[];
   readonly range: TimeRange;
   readonly onlyExpired: boolean;
+  /** Undefined if only what the bucket has is wanted. */
+  readonly flush: Flush | undefined;
   readonly directory: string;
   readonly scratch: Scratch;
 }
@@ -44,6 +51,7 @@ type Chosen = ChosenBlock<IndexedBlock>;
 export async function exportTenant(job: ExportJob, machine: CommandMachine): Promise<ExitCode> {
   const { bucket, tenant, range, directory, scratch } = job;
   const { err } = machine;
+  const unflushed = await notInBucket(job, machine.clock.nowMs());
   // Read first: a deletion that finishes after the listing would be in neither.
   const cuts = new DeletedIntervals(await readDeletions(bucket, tenant));
   const { index, listed } = await readTenantBlocks(bucket, tenant, machine.clock.nowMs());
@@ -55,6 +63,7 @@ export async function exportTenant(job: ExportJob, machine: CommandMachine): Pro
     .filter(({ block }) => block.isLossless || !job.onlyExpired)
     .toSorted((left, right) => left.minTimeMs - right.minTimeMs);
   const omissions = plan.damaged.map(({ ulid, message }) => `block ${ulid}: ${message}`);
+  pushAll(omissions, unflushed);
   const output = new Output(job);
   const splitter = new DaySplitter({ nowMs: Infinity }, scratch, (part) => output.write(part));
   const series = new SeriesExport({ matchers: job.matchers, cuts }, splitter);
@@ -98,9 +107,6 @@ export async function exportTenant(job: ExportJob, machine: CommandMachine): Pro
     omissions.push(`${series.opaqueChunks} chunks that cannot be cut: ${series.firstOpaque}`);
   }
   if (splitter.misdated > 0) omissions.push(`${splitter.misdated} samples from before 1970`);
-  err(
-    "Samples that only the ingesters have are not included. POST /ingester/flush?wait=true on each uploads them.",
-  );
   const { backup } = (await readCopyRecord(job.whole)) ?? {};
   if (backup && backup.complete_until_ms <= range.maxTimeMs && !(await readAdoption(job.whole))) {
     err(
@@ -112,18 +118,45 @@ export async function exportTenant(job: ExportJob, machine: CommandMachine): Pro
   );
   if (others.length > 0) {
     err(
-      `warning: ${directory} has ${others.length} more blocks from before, which may hold series that were deleted since`,
+      `warning: ${directory} has ${formatNumberOf(others.length, "more block", "more blocks")} from before, which may hold series that were deleted since`,
     );
   }
   for (const omission of omissions) err(harmless(`Left out ${omission}`));
   if (output.ulids.size === 0) {
     err(`${bucket.name} has no samples of the tenant ${tenant} that match: nothing was written`);
-    return job.onlyExpired && omissions.length === 0 ? EXIT.ok : EXIT.refused;
+    // A tenant may have no expired block, but one without any block is a mistake.
+    const isDone = job.onlyExpired && listed.size > 0 && omissions.length === 0;
+    return isDone ? EXIT.ok : EXIT.refused;
   }
   machine.out(
-    `${directory}: ${output.samples} samples in ${output.ulids.size} blocks, from ${spanText(output)}`,
+    `${directory}: ${output.samples} samples in ${formatNumberOf(output.ulids.size, "block", "blocks")}, from ${spanText(output)}`,
   );
   return omissions.length === 0 ? EXIT.ok : EXIT.refused;
+}
+
+const CLAIM = z.object({
+  host: z.string(),
+  expires_at_ms: z.number(),
+  uploaded_until_ms: z.number(),
+});
+
+/** Flushes, and names the wanted samples that the bucket may still lack. */
+async function notInBucket(
+  { flush, whole, tenant, range }: ExportJob,
+  nowMs: number,
+): Promise<string[]> {
+  if (flush === undefined) return [];
+  const texts = [(await flush(whole, tenant)) ?? []].flat();
+  for await (const { key } of whole.list(`${tenant}/sidecar-`, { delimiter: "/" })) {
+    const claim = await readJson(whole, key, CLAIM, undefined);
+    if (!claim || claim.expires_at_ms < nowMs || claim.uploaded_until_ms > range.maxTimeMs)
+      continue;
+    const until = secondText(claim.uploaded_until_ms);
+    texts.push(
+      `samples after ${until} that only the Prometheus beside the sidecar on ${claim.host} has. To do without them, pass --end=${until} or --no-flush`,
+    );
+  }
+  return texts;
 }
 
 /** The directory of day blocks. A block's ID follows from its content, so a repeated export adds nothing. */

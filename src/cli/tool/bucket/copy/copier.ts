@@ -4,6 +4,7 @@ import { CorruptionError, errorMessage, OpError } from "../../../../base/errors.
 import { mapConcurrently } from "../../../../base/map-concurrently.ts";
 import type { ListedFile, ListedFiles } from "../../../../blocks/block-listing.ts";
 import { isDataFile, META_FILE } from "../../../../blocks/layout.ts";
+import type { Bucket } from "../../../../objstore/bucket.ts";
 import { objectSource } from "../../../../objstore/object-source.ts";
 import { TOMBSTONES_FILE } from "../../../../tsdb/block/block-files.ts";
 import { META_MAX_BYTES } from "../../../../tsdb/block/block-meta-json.ts";
@@ -19,14 +20,28 @@ export const COPY_PASSES_MAX = 10;
 const WHOLE_BYTES_MAX = 64 << 20;
 
 export class Copier {
-  readonly counts = { blocks: 0, unchanged: 0, unfinished: 0, objects: 0, bytes: 0 };
-  readonly problems: string[] = [];
+  readonly counts: Record<"blocks" | "unchanged" | "unfinished" | "objects" | "bytes", number>;
+  readonly problems: string[];
   readonly #buckets: Buckets;
   readonly #onBlock: (directory: string) => void;
 
-  constructor(buckets: Buckets, onBlock: (directory: string) => void) {
+  /** It adds to the counts and problems of `parent`. */
+  constructor(buckets: Buckets, onBlock: (directory: string) => void, parent?: Copier) {
+    this.counts = parent?.counts ?? {
+      blocks: 0,
+      unchanged: 0,
+      unfinished: 0,
+      objects: 0,
+      bytes: 0,
+    };
+    this.problems = parent?.problems ?? [];
     this.#buckets = buckets;
     this.#onBlock = onBlock;
+  }
+
+  /** Returns a copier from another source into the same destination. */
+  from(from: Bucket): Copier {
+    return new Copier({ from, to: this.#buckets.to }, this.#onBlock, this);
   }
 
   /**

@@ -12,15 +12,18 @@ import {
   writeCopyRecord,
 } from "../../../../replication/copy-record.ts";
 import { RECORDS_PREFIX, readJson, readRecords } from "../../../../replication/disk-record.ts";
+import type { Flush } from "../flush.ts";
 import { listContents } from "./contents.ts";
 import type { Copier } from "./copier.ts";
-import { type Pruned, prune, pruneState } from "./prune.ts";
+import { type Pruned, Pruner, SET_ASIDE } from "./prune.ts";
 import type { Buckets } from "./transfer.ts";
 
 export interface CopyOptions {
   readonly isBackup: boolean;
   readonly deletesAll: boolean;
   readonly nowMs: number;
+  /** Called once the destination is accepted. */
+  readonly flush?: Flush | undefined;
 }
 
 /** Thrown before anything is written. */
@@ -58,8 +61,12 @@ export async function copyBucket(
     const backup = record.backup && { ...record.backup, complete_until_ms: 0 };
     await writeCopyRecord(to, { ...record, backup });
   }
+  const unflushed = await options.flush?.(from);
+  if (unflushed !== undefined) copier.problems.push(`the backup lacks ${unflushed}`);
   const isWanted = (key: string): boolean =>
-    !NEVER_COPIED.test(key) && !(options.isBackup && NOT_IN_BACKUPS.test(key));
+    key.startsWith(`${SET_ASIDE}/`)
+      ? options.isBackup && !options.deletesAll
+      : !NEVER_COPIED.test(key) && !(options.isBackup && NOT_IN_BACKUPS.test(key));
   // An ingester takes a current disk record as proof that the bucket has its uploads. So these are read first and written last.
   const last = new Map<string, Uint8Array | undefined>();
   for (const key of [...(await listContents(from, RECORDS_PREFIX)).others.keys(), ID_KEY])
@@ -67,28 +74,25 @@ export async function copyBucket(
   const isWantedNow = (key: string): boolean =>
     isWanted(key) && key !== ID_KEY && !key.startsWith(RECORDS_PREFIX);
 
-  const pruned = { removed: 0, kept: 0 };
+  const pruner = new Pruner(buckets, copier.problems, {
+    deletesAll: options.deletesAll,
+    keepsBlocks: record.has_added_blocks === true,
+  });
   for (const name of new Set([...names, ...(await topLevel(to))])) {
     if (!name.endsWith("/")) {
-      await copier.object(name);
+      await (names.includes(name) ? copier.object(name) : pruner.object(name));
       continue;
     }
     const problems = copier.problems.length;
     const [listing, latest] = await copier.blocks(name, false);
     await copier.others(listing, isWantedNow);
     if (copier.problems.length > problems) continue;
-    if (name === CLUSTER) await pruneState(to, name, latest, NOT_IN_BACKUPS);
-    else await prune(buckets, name, latest, options.deletesAll, pruned);
+    if (name === CLUSTER) await pruner.cluster(name, latest, NOT_IN_BACKUPS);
+    else await pruner.folder(name, latest);
   }
   for (const [key, bytes] of last) if (bytes !== undefined) await copier.put(key, bytes);
   await writeCopyRecord(to, record);
-  return { ...pruned, record };
-}
-
-/** Call before blocks are added, so that an update of the copy keeps them. */
-export async function noteAddedBlocks(to: Bucket): Promise<void> {
-  const record = await readCopyRecord(to);
-  if (record !== undefined) await writeCopyRecord(to, { ...record, has_added_blocks: true });
+  return { ...pruner.counts, record };
 }
 
 async function topLevel(bucket: Bucket): Promise<string[]> {

@@ -1,21 +1,25 @@
 /** `muninn tool bucket copy`: its arguments and its report. */
 import { dirname, join, resolve } from "node:path";
 import { timeText } from "../../../../base/time-text.ts";
-import { listTenants } from "../../../../blocks/tenants.ts";
 import { ruleBucketOptions } from "../../../../bucket/open-bucket.ts";
 import { bucketPlace } from "../../../../config/bucket-settings.ts";
 import type { Config } from "../../../../config/config.ts";
 import { kindOfPath } from "../../../../config/path-checks.ts";
 import { ADOPT } from "../../../../replication/adoption.ts";
+import { formatNumberOf } from "../../../../ui/format.ts";
 import { CommandError, type CommandMachine, EXIT, type ExitCode } from "../../../command.ts";
 import { harmless } from "../../table.ts";
 import { parseWithServerFlags, tenantOf } from "../bucket-arguments.ts";
+import { FLUSH_FLAGS, flushOf } from "../flush.ts";
 import { configOf, mustHaveDirectory, withStorage } from "../storage.ts";
+import { addBlocks } from "./add-blocks.ts";
 import { Copier } from "./copier.ts";
-import { type CopyOptions, copyBucket, noteAddedBlocks, Refusal } from "./copy-bucket.ts";
+import { type CopyOptions, copyBucket, Refusal } from "./copy-bucket.ts";
+import { SET_ASIDE } from "./prune.ts";
 import type { Buckets } from "./transfer.ts";
 
 const FLAGS = {
+  ...FLUSH_FLAGS,
   from: { type: "string" },
   to: { type: "string" },
   backup: { type: "boolean", default: false },
@@ -34,7 +38,15 @@ export async function copy(argv: readonly string[], machine: CommandMachine): Pr
     throw new CommandError(
       "copy takes tenants only with --add-blocks; use --from and --to for places",
     );
+  const unused = serverWords.find((word) => !/^--?config\./.test(word));
+  if (values.from !== undefined && values.to !== undefined && unused !== undefined)
+    throw new CommandError(`${unused.split("=")[0]} has no effect with both --from and --to`);
   const tenants = positionals.map(tenantOf);
+  const flush = await flushOf(
+    values,
+    machine,
+    values.backup ? undefined : "a copy without --backup",
+  );
   const source = await configAt("--from", values.from, serverWords, machine);
   const destination = await configAt("--to", values.to, serverWords, machine);
   await mustHaveDirectory(source, {}, machine);
@@ -57,11 +69,9 @@ export async function copy(argv: readonly string[], machine: CommandMachine): Pr
     const copier = new Copier(buckets, (block) => machine.err(`copied ${harmless(block)}`));
     try {
       const nowMs = machine.clock.nowMs();
-      const options = { isBackup: values.backup, deletesAll: values.delete, nowMs };
-      const notes = addsBlocks
-        ? await addBlocks(buckets, copier, tenants)
-        : await copyAll(buckets, copier, options);
-      return report(copier, notes, machine);
+      const options = { isBackup: values.backup, deletesAll: values.delete, nowMs, flush };
+      if (addsBlocks) await addBlocks(buckets, copier, tenants);
+      return report(copier, addsBlocks ? [] : await copyAll(buckets, copier, options), machine);
     } catch (error) {
       if (!(error instanceof Refusal)) throw error;
       machine.err(`${error.message}. Nothing was changed.`);
@@ -100,29 +110,21 @@ function placeOf({ storage }: Pick<Config, "storage">): string {
   return join(backend, root.join("/"), storagePrefix, "/");
 }
 
-async function addBlocks(
-  { from, to }: Buckets,
-  copier: Copier,
-  named: readonly string[],
-): Promise<string[]> {
-  const all = await listTenants(from);
-  const unknown = named.find((tenant) => !all.includes(tenant));
-  if (unknown !== undefined) throw new Refusal(`${from.name} has no tenant ${unknown}`);
-  if (all.length === 0) throw new Refusal(`${from.name} has no tenants`);
-  await noteAddedBlocks(to);
-  for (const tenant of named.length > 0 ? named : all) await copier.blocks(`${tenant}/`, true);
-  return [];
-}
-
 async function copyAll(buckets: Buckets, copier: Copier, options: CopyOptions): Promise<string[]> {
-  const { removed, kept, record } = await copyBucket(buckets, copier, options);
+  const { removed, setAside, kept, record } = await copyBucket(buckets, copier, options);
   const notes: string[] = [];
-  if (removed > 0)
-    notes.push(`Removed ${removed} blocks or objects that the source no longer has.`);
-  if (kept > 0)
+  const gone = (count: number): string =>
+    `${formatNumberOf(count, "block or object", "blocks or objects")} that the source no longer has`;
+  if (removed > 0) notes.push(`Removed ${gone(removed)}.`);
+  if (setAside > 0)
+    notes.push(`Moved ${gone(setAside)} to ${SET_ASIDE}/, which a restore leaves out.`);
+  if (kept > 0) notes.push(`Kept ${gone(kept)}.`);
+  for await (const _ of options.isBackup ? [] : buckets.from.list(`${SET_ASIDE}/`)) {
     notes.push(
-      `Kept ${kept} blocks or objects that the source no longer has; --delete removes them.`,
+      `Left out ${SET_ASIDE}/, which has what was deleted or lost before the last update. --add-blocks brings its blocks back.`,
     );
+    break;
+  }
   const untilMs = record.backup?.complete_until_ms;
   if (untilMs === 0) copier.problems.push("the source is a backup that was never finished");
   else if (untilMs !== undefined && !options.isBackup) {
@@ -141,10 +143,12 @@ function report(
   const { blocks, unchanged, unfinished, objects, bytes } = counts;
   for (const note of notes) out(note);
   if (unfinished > 0)
-    out(`Left out ${unfinished} blocks without a meta.json, as during an upload or a deletion.`);
+    out(
+      `Left out ${formatNumberOf(unfinished, "block", "blocks")} without a meta.json, as during an upload or a deletion.`,
+    );
   for (const problem of problems) out(`problem: ${harmless(problem)}`);
   out(
-    `${problems.length === 0 ? "ok: " : ""}${blocks + unchanged} blocks, of which ${blocks} were copied now; ${objects} objects with ${bytes} bytes were written and verified`,
+    `${problems.length === 0 ? "ok: " : ""}${formatNumberOf(blocks + unchanged, "block", "blocks")}, of which ${formatNumberOf(blocks, "was", "were")} copied now; wrote and verified ${formatNumberOf(objects, "object", "objects")} with ${bytes} bytes`,
   );
   return problems.length === 0 ? EXIT.ok : EXIT.refused;
 }
