@@ -10,7 +10,8 @@ import {
 } from "../model/label-policy.ts";
 import { MatcherLimits } from "../model/matcher-limits.ts";
 import type { Matcher } from "../model/matchers.ts";
-import { parseAnySelector } from "../promql/syntax/series-selector.ts";
+import { parseAlternatives } from "../promql/syntax/alternatives.ts";
+import { extraLabelsIn, extraLabelsOfWrite } from "./extra-labels.ts";
 import { bodyParameters, requestParameters, urlParameters } from "./parameters.ts";
 import { ALL_TENANTS, TENANT_HEADER, type TenancyOptions } from "./tenancy.ts";
 
@@ -30,8 +31,11 @@ declare module "fastify" {
 
 const HEADER = "X-Prom-Label-Policy";
 
-/** Parses a selector, within the limits on all of a request's. */
-type Parse = (text: string, source: string) => Matcher[];
+/** It finds "extra", or one of its letters percent-encoded. Other requests are spared a second parse. */
+const MAY_HAVE_FILTER = /extra|%(?:6[15]|7[248])/;
+
+/** Parses a filter, within the limits on all of a request's. */
+type Parse = (text: string, source: string) => Selectors;
 
 export function enforceLabelPolicies(app: FastifyInstance, tenancy: TenancyOptions): void {
   app.decorateRequest("policy", undefined);
@@ -39,7 +43,8 @@ export function enforceLabelPolicies(app: FastifyInstance, tenancy: TenancyOptio
   app.addHook("preValidation", (request, _reply, done) => {
     const { access, policy: use } = request.routeOptions.config;
     // A policy limits reads. A gateway may add its header to pushes too, and refusing them would lose samples.
-    if (access === "write" || access === "public" || request.is404) return done();
+    if (access === "write") return done(cannotLabel(request));
+    if (access === "public" || request.is404) return done();
     const policy = policyOf(request, tenancy);
     if (policy.length === 0) return done();
     request.policy = policy;
@@ -53,45 +58,66 @@ export function isRestricted({ policy, caller, headers }: FastifyRequest): boole
   return (policy ?? caller?.selectors ?? headers[HEADER.toLowerCase()]) !== undefined;
 }
 
-/** Each source is an entry of its own, so a client's form cannot widen what a gateway has put into the URL. */
+/** Each filter is an entry of its own, so nothing that a client adds can widen a gateway's. */
 function policyOf(request: FastifyRequest, tenancy: TenancyOptions): LabelPolicy {
   const limits = new MatcherLimits();
-  const parse: Parse = (text, source) => {
-    const matchers = parseAnySelector(text, (reason) => invalid(source, text, reason));
-    limits.add(matchers);
-    return matchers;
-  };
+  const parse: Parse = (text, source) =>
+    Array.from(
+      parseAlternatives(text, (reason) => invalid(source, text, reason)),
+      (matchers) => {
+        limits.add(matchers);
+        return matchers;
+      },
+    );
   const { caller, url, body, multipart } = request;
-  const mayHaveForm = multipart !== undefined || (Buffer.isBuffer(body) && body.includes("extra"));
+  const mayHaveForm =
+    multipart !== undefined ||
+    (Buffer.isBuffer(body) && MAY_HAVE_FILTER.test(body.toString("latin1")));
   return [
     ...(caller?.selectors === undefined ? [] : [caller.selectors]),
-    ...ofHeader(request, tenancy, parse),
-    ...(url.includes("extra") ? ofParameters(urlParameters(request), parse) : []),
+    ...headerLines(request).flatMap((line) => ofHeader(line, request, tenancy, parse)),
+    ...(MAY_HAVE_FILTER.test(url) ? ofParameters(urlParameters(request), parse) : []),
     ...(mayHaveForm ? ofParameters(bodyParameters(request), parse) : []),
   ];
 }
 
+/** `request.headers` has them joined. */
+function headerLines({ headers, raw: { rawHeaders } }: FastifyRequest): string[] {
+  const name = HEADER.toLowerCase();
+  if (headers[name] === undefined) return [];
+  return rawHeaders.filter((_, at) => at % 2 === 1 && rawHeaders[at - 1]?.toLowerCase() === name);
+}
+
 /** Mimir's form: `TENANT:SELECTOR`, percent-encoded, several with commas. As there, a tenant without a selector is not restricted. */
-function ofHeader(request: FastifyRequest, tenancy: TenancyOptions, parse: Parse): LabelPolicy {
-  const header = request.headers[HEADER.toLowerCase()];
-  if (header === undefined) return [];
-  const entries = Buffer.from(String(header), "latin1")
+function ofHeader(
+  line: string,
+  request: FastifyRequest,
+  tenancy: TenancyOptions,
+  parse: Parse,
+): LabelPolicy {
+  // A proxy may join repeated headers with a comma and a space.
+  const lists = Buffer.from(line, "latin1")
     .toString()
-    .split(",")
-    .map((entry) => headerEntry(entry.trim(), parse));
-  const byTenant = Map.groupBy(entries, (entry) => entry.tenant);
+    .split(", ")
+    .map((list) => list.split(",").map((entry) => headerEntry(entry.trim(), parse)));
+  const named = new Set(lists.flat().map(({ tenant }) => tenant));
   const asked = askedTenants(request, tenancy) ?? [];
-  const unnamed = asked.filter((name) => !byTenant.has(name));
+  const unnamed = asked.filter((name) => !named.has(name));
   // A misspelt tenant would otherwise lift the restriction, and so would one that `*` adds later.
   const isAny = request.headers[TENANT_HEADER] === ALL_TENANTS;
   if (unnamed.length > 0 && (isAny || unnamed.length === asked.length)) {
     const message = `${HEADER} has no selector for the tenant ${JSON.stringify(unnamed[0])}; "${unnamed[0]}:{}" permits all its series`;
     throw new OpError("forbidden", message);
   }
-  return Array.from(byTenant, ([name, own]): Selectors => {
-    const otherTenants: Matcher = { type: "!=", name: TENANT_LABEL, value: name };
-    return [[otherTenants], ...joinedSelectors(own.map(({ matchers }) => matchers))];
-  });
+  return lists.flatMap((entries) =>
+    Array.from(
+      Map.groupBy(entries, ({ tenant }) => tenant),
+      ([name, own]): Selectors => {
+        const otherTenants: Matcher = { type: "!=", name: TENANT_LABEL, value: name };
+        return [[otherTenants], ...joinedSelectors(own.flatMap(({ selectors }) => selectors))];
+      },
+    ),
+  );
 }
 
 /** Undefined: it is a page on which the user has yet to choose a tenant. */
@@ -105,7 +131,7 @@ function askedTenants(
   return request.namedTenants ?? (chosen ? [chosen] : undefined);
 }
 
-function headerEntry(entry: string, parse: Parse): { tenant: string; matchers: Matcher[] } {
+function headerEntry(entry: string, parse: Parse): { tenant: string; selectors: Selectors } {
   const colon = entry.indexOf(":");
   const form = "expected TENANT:SELECTOR, with the selector percent-encoded";
   if (colon < 1) throw invalid(HEADER, entry, form);
@@ -115,23 +141,26 @@ function headerEntry(entry: string, parse: Parse): { tenant: string; matchers: M
   } catch {
     throw invalid(HEADER, entry, form);
   }
-  return { tenant: entry.slice(0, colon), matchers: parse(selector, `${HEADER} (${form})`) };
+  return { tenant: entry.slice(0, colon), selectors: parse(selector, `${HEADER} (${form})`) };
 }
 
-/** VictoriaMetrics' form: every `extra_label`, and one of the `extra_filters[]`. Its gateway sends empty ones to displace a client's. */
+/** VictoriaMetrics' form: a series must pass each parameter. Its gateway sends empty ones to displace a client's. */
 function ofParameters(parameters: URLSearchParams, parse: Parse): LabelPolicy {
-  const given = (name: string): string[] => parameters.getAll(name).filter((text) => text !== "");
-  const labels = given("extra_label").map((pair): Matcher => {
-    const equals = pair.indexOf("=");
-    if (equals < 1) throw invalid("extra_label", pair, "expected NAME=VALUE");
-    return { type: "=", name: pair.slice(0, equals), value: pair.slice(equals + 1) };
-  });
-  const filters = given("extra_filters[]")
-    .concat(given("extra_filters"))
-    .map((text) => parse(text, "extra_filters[]"));
-  return [labels.length === 0 ? [] : [labels], joinedSelectors(filters)].filter(
-    (entry) => entry.length > 0,
+  const labels = extraLabelsIn(parameters).map(
+    ([name, value]): Matcher => ({ type: "=", name, value }),
   );
+  const filters = ["extra_filters[]", "extra_filters"]
+    .flatMap((name) => parameters.getAll(name))
+    .filter((text) => text !== "")
+    .map((text) => joinedSelectors(parse(text, "extra_filters[]")));
+  return labels.length === 0 ? filters : [[labels], ...filters];
+}
+
+function cannotLabel(request: FastifyRequest): OpError | undefined {
+  if (request.routeOptions.config.isPush === true || !extraLabelsOfWrite(request)) return undefined;
+  const message =
+    "this path stores series as they are, and cannot set extra_label on them: use remote write or OTLP";
+  return new OpError("bad-data", message);
 }
 
 function invalid(source: string, text: string, reason: string): OpError {

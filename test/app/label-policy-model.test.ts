@@ -70,7 +70,7 @@ const maybe = <Value>(some: fc.Arbitrary<Value>) => fc.option(some, { nil: undef
 const policies = fc.record({
   credential: maybe(selectorLists),
   header: maybe(fc.tuple(selectorLists, maybe(selectorLists))),
-  filters: maybe(selectorLists),
+  filters: fc.array(selectorLists, { maxLength: 2 }),
   job: fc.option(fc.constantFrom(...VALUES.job), { nil: undefined, freq: 2 }),
 });
 type Policy = typeof policies extends fc.Arbitrary<infer Value> ? Value : never;
@@ -97,7 +97,7 @@ function passes(labels: Labels, selectors: Selectors | undefined): boolean {
 }
 
 function isPermitted(policy: Policy, tenantIndex: number, labels: Labels): boolean {
-  const entries = [policy.credential, policy.header?.[tenantIndex], policy.filters];
+  const entries = [policy.credential, policy.header?.[tenantIndex], ...policy.filters];
   return (
     entries.every((one) => passes(labels, one)) && (policy.job ?? labels["job"]) === labels["job"]
   );
@@ -105,7 +105,10 @@ function isPermitted(policy: Policy, tenantIndex: number, labels: Labels): boole
 
 function withPolicy(request: Question, policy: Policy, tenants: readonly string[]): Question {
   const parameters = new URLSearchParams();
-  for (const one of policy.filters ?? []) parameters.append("extra_filters[]", selectorText(one));
+  for (const filter of policy.filters) {
+    const alternatives = filter.map((one) => selectorText(one).slice(1, -1));
+    parameters.append("extra_filters[]", `{${alternatives.join(" or ")}}`);
+  }
   if (policy.job !== undefined) parameters.append("extra_label", `job=${policy.job}`);
   const header = policy.header
     ?.flatMap((all = [], at) =>
@@ -279,7 +282,7 @@ for (const [name, shape] of Object.entries(SHAPES)) {
       const tenants = [`one-${at}`, `two-${at}`];
       const slots = [
         ...round.policies,
-        { credential: undefined, header: undefined, filters: undefined, job: undefined },
+        { credential: undefined, header: undefined, filters: [], job: undefined },
       ];
       const nowMs = clock.nowMs();
       for (const [index, tenant] of tenants.entries()) {

@@ -1,9 +1,13 @@
 /** Where a label policy comes from, and which routes take one. */
 import assert from "node:assert/strict";
+import { once } from "node:events";
+import { get } from "node:http";
+import { text } from "node:stream/consumers";
 import { test } from "node:test";
 import type { InjectOptions } from "fastify";
 import { defaultConfig } from "../../src/config/defaults.ts";
 import { parseCredentials } from "../../src/http/auth/credentials-file.ts";
+import { HEADERS_MAX } from "../../src/http/options.ts";
 import { joinedSelectors, permittedSelectors } from "../../src/model/label-policy.ts";
 import { bearer, credentialsFile } from "../testkit/credentials.ts";
 import { MemoryFileSystem } from "../testkit/memory-file-system.ts";
@@ -67,11 +71,11 @@ test("a header, the URL and a form can each only narrow what a credential sees",
   assert.equal(await seen("", { headers }), "a b");
   assert.equal(
     await seen('extra_filters[]={ns="private"}&extra_filters={ns="a"}', { headers }),
-    "a",
+    "",
   );
   assert.equal(await seen("", { headers: { ...headers, [POLICY]: "t:{}" } }), "a b");
   assert.equal(
-    await seen("", { headers: { [POLICY]: 't:{ns="a"}, t:%7Bns%3D%22b%22%2Cx%3D%22%22%7D,u:{}' } }),
+    await seen("", { headers: { [POLICY]: 't:{ns="a"},t:%7Bns%3D%22b%22%2Cx%3D%22%22%7D,u:{}' } }),
     "a b",
   );
   assert.equal(await seen("extra_filters[]=&extra_filters=&extra_label=ns=b"), "b");
@@ -82,6 +86,69 @@ test("a header, the URL and a form can each only narrow what a credential sees",
   );
   assert.equal(await seen("", { ...form, body: "extra_label=ns=b" }), "b");
   assert.equal((await push(["b2"], { [POLICY]: 't:{ns="a"}' })).statusCode, 200);
+  await stop();
+});
+
+test("a client's filter cannot widen a gateway's, wherever either is", async () => {
+  const { seen, stop } = await startApp();
+  const [gateway, client] = ['{ns="a" or ns="b"}', '{ns="private" or ns="b"}'];
+  const names = ["extra_filters[]", "extra_filters", "%65xtra_filters%5B%5D"];
+  const headers = { "content-type": "application/x-www-form-urlencoded" };
+  for (const first of names) {
+    for (const second of names) {
+      const [one, other] = [`${first}=${gateway}`, `${second}=${client}`];
+      assert.equal(await seen(`${one}&${other}`), "b");
+      assert.equal(await seen(one, { method: "POST", headers, body: other }), "b");
+      assert.equal(await seen("", { method: "POST", headers, body: `${other}&${one}` }), "b");
+    }
+  }
+  assert.equal(await seen("", { headers: { [POLICY]: `t:${client}, t:${gateway}` } }), "b");
+  await stop();
+});
+
+test("repeated policy headers each narrow, and none is lost among too many headers", async () => {
+  const { server, stop } = await startApp();
+  const seen = async (...lines: string[]): Promise<string> => {
+    const own = [
+      "host",
+      "localhost",
+      "x-scope-orgid",
+      "t",
+      "authorization",
+      bearer("owner").authorization,
+    ];
+    const asked = get(`${server.url}${API}/label/ns/values`, {
+      headers: own.concat(lines),
+      agent: false,
+    });
+    const [response] = await once(asked, "response");
+    return `${response.statusCode} ${await text(response)}`;
+  };
+  const gateway = [POLICY, 't:{ns="a"},t:{ns="b"}'];
+  assert.match(await seen(POLICY, 't:{ns!="a"}', ...gateway), /"data":\["b"\]/);
+  assert.match(await seen(...gateway, POLICY, "t:{}"), /"data":\["a","b"\]/);
+  assert.match(await seen(POLICY, 'T:{ns="a"}', POLICY, "t:{}"), /^403 /);
+  const filler = Array.from({ length: 2 * HEADERS_MAX }, () => "x");
+  assert.match(await seen(...filler, ...gateway), /^431 /);
+  await stop();
+});
+
+test("`or` separates alternatives only between two matchers", async () => {
+  const { seen, stop } = await startApp();
+  const filtered = (filter: string) => seen(`extra_filters[]=${encodeURIComponent(filter)}`);
+  assert.equal(await filtered(`{ns="a",x="1" or ns='b'OR ns=\`private\`,}`), "b private");
+  assert.equal(await filtered('of_a{ns="a" or ns="b"}'), "a");
+  assert.equal(await filtered('{"of_a" or "of_b"}'), "a b");
+  assert.equal(await filtered('{ns="a", or="" or or="", ns="b"}'), "a b");
+  assert.equal(await filtered('{ns=~"a|\\" or ns=\\"b" # " or ns="b"\n}'), "a");
+  for (const bad of [
+    '{ns="a" or }',
+    'm{ns="a" or}',
+    '{or ns="a"}',
+    '{ns="a"} or {ns="b"}',
+    '{ns="a" or',
+  ])
+    assert.match(await filtered(bad), /^400 invalid extra_filters/, bad);
   await stop();
 });
 
@@ -108,9 +175,12 @@ test("a policy that cannot be read, or is for other tenants, refuses the request
   );
   assert.match(await seen("extra_label=ns"), /^400 invalid extra_label: "ns": expected NAME=VALUE/);
   assert.match(await seen("extra_filters[]=sum(up)"), /^400 invalid extra_filters\[\]/);
-  const many = Array.from({ length: 101 }, (_, at) => `extra_filters[]={ns!="${at}"}`).join("&");
-  assert.match(await seen(many), /^400 the label policy has more than 100 selectors/);
-  assert.equal(await seen(`${many.replaceAll("!=", "=")}&extra_filters[]={ns="a"}`), "a");
+  const many = Array.from({ length: 101 }, (_, at) => `ns!="${at}"`).join(" or ");
+  assert.match(
+    await seen(`extra_filters[]={${many}}`),
+    /^400 the label policy has more than 100 selectors/,
+  );
+  assert.equal(await seen(`extra_filters[]={${many.replaceAll("!=", "=")} or ns="a"}`), "a");
   await stop();
 });
 

@@ -26,6 +26,7 @@ import { CLUSTERS_MAX } from "../../src/distributor/ha-tracker/options.ts";
 import { HELD_BYTES_MAX } from "../../src/distributor/otlp/deltas/request-deltas.ts";
 import { FORM_SHARE, PUSH_SHARE, RETRIES_MINUTES_MAX } from "../../src/distributor/push-memory.ts";
 import { ARRIVING_SHARE } from "../../src/http/arriving-requests.ts";
+import { EXTRA_LABEL_BYTES_MAX, EXTRA_LABELS_MAX } from "../../src/http/extra-labels.ts";
 import { IDLE_FILES_SHARE, MEMORY_PER_IDLE_BYTES } from "../../src/http/idle-connections.ts";
 import { HEADER_BYTES_MAX, HEADERS_MAX, HTTP_DEFAULTS } from "../../src/http/options.ts";
 import { PARAMETER_LENGTH_MAX, PARAMETERS_MAX } from "../../src/http/parameters.ts";
@@ -81,7 +82,7 @@ const FILE_REFUSED = "No start; at a reload the previous content stays";
 
 const HTTP: readonly Row[] = [
   fixed("Request line and headers", `${count(HEADER_BYTES_MAX)} bytes`, "431"),
-  fixed("Headers of a request", count(HEADERS_MAX), "Further ones are ignored"),
+  fixed("Headers of a request", count(HEADERS_MAX), "431"),
   configured("Time to send a request", "server.http_server_read_timeout", "408"),
   fixed(
     "Requests that are still arriving, except the bodies of pushes",
@@ -200,6 +201,11 @@ const READS: readonly Row[] = [
   fixed(
     "Selectors of a label policy for one tenant; those that differ in one value count once",
     String(POLICY_SELECTORS_MAX),
+    "400",
+  ),
+  fixed(
+    "`extra_label` on a push",
+    `${EXTRA_LABELS_MAX} labels, ${EXTRA_LABEL_BYTES_MAX} bytes`,
     "400",
   ),
   fixed("`replicaLabels[]`", "100", "400"),
