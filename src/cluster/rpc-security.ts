@@ -4,7 +4,7 @@ import type { Config } from "../config/config.ts";
 import { tlsMinVersion } from "../config/tls-version.ts";
 import { isLoopback } from "../http/exposure.ts";
 import type { FileWatcher } from "../http/file-watcher.ts";
-import { checkPems } from "../http/tls.ts";
+import { checkPems, serverPemFiles } from "../http/tls.ts";
 import type { RpcClientTls, RpcServerTls } from "../rpc/http/options.ts";
 import { rpcTokens } from "./secrets.ts";
 
@@ -17,15 +17,16 @@ export async function watchServerTls(
   const { certFile, keyFile, clientCaFile } = server.rpcTls;
   if (certFile === "") return undefined;
   let tls: RpcServerTls | undefined;
-  await files.watch({
-    setting: "server.rpc_tls_config",
-    paths: [certFile, keyFile, clientCaFile],
-    apply: ([cert = "", key = "", clientCa]) => {
-      checkPems({ cert, key, ca: clientCa });
-      tls = { cert, key, clientCa, minVersion: tlsMinVersion(server) };
-      replace(tls);
-    },
-  });
+  await files.watch(
+    serverPemFiles(
+      "server.rpc_tls_config",
+      [certFile, keyFile, clientCaFile],
+      ({ cert = "", key = "", ca }) => {
+        tls = { cert, key, clientCa: ca, minVersion: tlsMinVersion(server) };
+        replace(tls);
+      },
+    ),
+  );
   return tls;
 }
 

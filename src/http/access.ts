@@ -47,6 +47,8 @@ export type Access = keyof typeof ACCESS_RULES | "public";
 declare module "fastify" {
   interface FastifyContextConfig {
     access?: Access;
+    /** The operator learns of a faulty credentials file here, so a credential that the fault puts in doubt still opens it. */
+    showsHealth?: true;
     /** For routes on which GET and HEAD can change something, as some of Mimir's do. */
     changesStateOnGet?: (request: FastifyRequest) => boolean;
   }

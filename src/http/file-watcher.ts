@@ -2,7 +2,7 @@
  * Keeps certificates and credentials current. Files are polled, which also works for the symbolic
  * links that Kubernetes swaps. A change is applied once two polls agree, so a file caught in
  * mid-write, or a new certificate beside its old key, is not. What cannot be applied leaves the
- * last good state in force.
+ * last good state in force, without the access that the new texts take away.
  */
 import { type Clock, every, type Timer } from "../base/clock.ts";
 import { errorMessage, OpError } from "../base/errors.ts";
@@ -23,6 +23,8 @@ export interface WatchedFiles {
   readonly paths: readonly string[];
   /** Throws, and changes nothing, if the texts cannot be used. */
   apply(texts: FileTexts): void;
+  /** Gets the texts that `apply` has refused, or none if they cannot be read. It withdraws the access that they no longer grant. */
+  readonly narrow?: (texts: FileTexts) => void;
 }
 
 export interface FileWatcherDependencies {
@@ -60,7 +62,9 @@ export class FileWatcher {
         [seen, isSettled] = [now, false];
       } else if (!isSettled) {
         isSettled = true;
-        this.#report(files, tryApply(files, now));
+        const fault = tryApply(files, now);
+        if (fault !== undefined) files.narrow?.(now instanceof Error ? [] : now);
+        this.#report(files, fault);
       }
     };
     this.#timers.push(every(this.#deps.clock, POLL_PERIOD_MS, poll));
@@ -92,7 +96,7 @@ export class FileWatcher {
     }
   }
 
-  #report({ setting }: WatchedFiles, problem: string | undefined): void {
+  #report({ setting, narrow }: WatchedFiles, problem: string | undefined): void {
     const { logger, metrics } = this.#deps;
     metrics.reloadSuccessful.set({ setting }, problem === undefined ? 1 : 0);
     if (problem === undefined) {
@@ -100,7 +104,8 @@ export class FileWatcher {
       logger.info({ setting }, "files reloaded");
       return;
     }
-    const failure = `${problem}. The previously loaded version stays in effect`;
+    const limit = narrow === undefined ? "" : ", but only for access that the new one confirms";
+    const failure = `${problem}. The previously loaded version stays in effect${limit}`;
     this.#failures.set(setting, failure);
     logger.error({ setting }, failure);
   }

@@ -150,7 +150,7 @@ export function newAuthMetrics(registry: Registry): AuthMetrics {
     },
     failures: new Counter({
       name: "muninn_auth_failures_total",
-      help: "Requests rejected for their credential, by reason: missing, wrong, expired, forbidden or busy.",
+      help: "Requests rejected for their credential, by reason: missing, wrong, expired, forbidden, busy, or file while the credentials file has a fault.",
       labelNames: ["reason"],
       registers: [registry],
     }),

@@ -62,12 +62,35 @@ export function checkClientCertificates(server: Server, { clientAuth }: HttpTlsO
 /** New connections get the new certificate; open ones stay. */
 export function certificateFiles(server: Server, options: HttpTlsOptions): WatchedFiles {
   const { certFile, keyFile, clientCaFile, minVersion } = options;
-  return {
-    setting: "server.http_tls_config",
-    paths: [certFile, keyFile, clientCaFile],
-    apply: ([cert, key, ca]) => {
-      checkPems({ cert, key, ca });
-      server.setSecureContext({ cert, key, ca, minVersion });
-    },
+  return serverPemFiles("server.http_tls_config", [certFile, keyFile, clientCaFile], (pems) =>
+    server.setSecureContext({ ...pems, minVersion }),
+  );
+}
+
+/** A fault in one of a server's files does not keep a client CA that was removed. */
+export function serverPemFiles(
+  setting: string,
+  paths: readonly [cert: string, key: string, clientCa: string],
+  use: (pems: Pems) => void,
+): WatchedFiles {
+  let lastGood: Pems = {};
+  const apply: WatchedFiles["apply"] = ([cert, key, ca]) => {
+    checkPems({ cert, key, ca });
+    use({ cert, key, ca });
+    lastGood = { cert, key, ca };
   };
+  const narrow: WatchedFiles["apply"] = ([, , ca = ""]) => {
+    const intact = (ca.match(CERTIFICATE) ?? []).filter(isCertificate);
+    // Without any CA, Node would trust the public ones.
+    if (intact.length > 0) use({ ...lastGood, ca: intact.join("\n") });
+  };
+  return { setting, paths, apply, ...(paths[2] !== "" && { narrow }) };
+}
+
+function isCertificate(pem: string): boolean {
+  try {
+    return new X509Certificate(pem).raw.length > 0;
+  } catch {
+    return false;
+  }
 }

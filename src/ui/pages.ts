@@ -165,7 +165,7 @@ export function registerPages(
       hasIngester: isAlso("ingester"),
     })),
   );
-  app.get("/status", OPERATOR, status);
+  app.get("/status", { config: { access: "operator", showsHealth: true } }, status);
   if (hasExplore) {
     const data = { ...connection, tenantPaths: tenantPaths(sources) };
     registerExplore(app, frame, data, exploreBundle());
@@ -209,10 +209,14 @@ function registerPrometheusStatus(
 }
 
 function registerStatus(app: FastifyInstance, frame: PageFrame, sources: PagesSources): void {
-  app.get("/metrics", { config: { access: "monitor" } }, async (_request, reply) => {
-    void reply.type(sources.registry.contentType);
-    return metricsText(sources.registry, sources.clock);
-  });
+  app.get(
+    "/metrics",
+    { config: { access: "monitor", showsHealth: true } },
+    async (_request, reply) => {
+      void reply.type(sources.registry.contentType);
+      return metricsText(sources.registry, sources.clock);
+    },
+  );
   app.get("/services", OPERATOR, (request, reply) => {
     const services = sources.services();
     const notices = sources.notices();

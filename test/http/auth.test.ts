@@ -147,7 +147,7 @@ test("malformed headers are wrong credentials, and a flood of them is one log li
   );
 });
 
-test("credentials are added and revoked while it runs; a broken file changes nothing", async (t) => {
+test("credentials are added and revoked while it runs; a broken file costs no push", async (t) => {
   const { push, write, clock, fileSystem, server, registry } = await start(t);
   assert.equal(await push(basic("person", "pass:wörd")), "200 a");
   await write([{ ...WRITER, name: "new" }]);
@@ -160,7 +160,7 @@ test("credentials are added and revoked while it runs; a broken file changes not
     if (text === undefined) await fileSystem.remove(FILE);
     else await fileSystem.writeFileAtomic(FILE, Buffer.from(text));
     await clock.advance(RELOAD_MS);
-    assert.equal(await push(bearer("new")), "200 a");
+    assert.match(await push(bearer("new")), text ? /^503 .*credentials_file/ : /^200 a$/);
     assert.match(server.files.failures.join(), /^auth.credentials_file \(\/credentials.yaml\)/);
     assert.match(await registry.metrics(), /muninn_file_last_reload_successful\{.*\} 0/);
   }

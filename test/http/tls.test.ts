@@ -90,3 +90,22 @@ test("a shutdown does not wait for a connection that has asked nothing", async (
   await closed;
   assert.equal(server.app.server.listening, false);
 });
+
+test("a client CA that is removed is not trusted, even if the files have a fault", async (t) => {
+  for (const [path, text] of [
+    ["/server.key.pem", ""],
+    ["/ca.pem", pem("stranger") + pem("ca").slice(0, 200)],
+  ] as const) {
+    const { fileSystem, clock, server, isServed, port } = await start(t, {
+      clientAuth: "RequireAndVerifyClientCert",
+      clientCaFile: "/ca.pem",
+    });
+    assert.equal(await isServed("client"), true);
+    await fileSystem.writeFileAtomic("/ca.pem", Buffer.from(pem("stranger")));
+    await fileSystem.writeFileAtomic(path, Buffer.from(text));
+    await clock.advance(4_000);
+    assert.equal(server.files.failures.length, 1);
+    assert.equal(await isServed("client"), false);
+    assert.equal(await servedName(port), "server");
+  }
+});

@@ -11,10 +11,12 @@ import { Authenticator, type Holder, type Identity } from "./authenticator.ts";
 import {
   ALL_TENANTS,
   type Caller,
+  type Credential,
   credentialsDigest,
   isOperator,
   parseCredentials,
 } from "./credentials-file.ts";
+import { remainingCredentials } from "./faulty-file.ts";
 
 type Done = (error?: Error) => void;
 
@@ -36,6 +38,8 @@ export class AccessGuard {
   readonly #authenticator: Authenticator;
   /** When each credential with an expiry was last used, since the file was loaded. */
   readonly #usedMs = new Map<Holder, number>();
+  #lastGood: readonly Credential[] = [];
+  #isFileFaulty = false;
   #wrongLoggedMs = Number.NEGATIVE_INFINITY;
   #wrongCount = 0;
 
@@ -52,7 +56,15 @@ export class AccessGuard {
     const credentials = parseCredentials(text);
     this.#authenticator.replace(credentials);
     this.#usedMs.clear();
+    this.#lastGood = credentials;
+    this.#isFileFaulty = false;
     return credentialsDigest(credentials);
+  }
+
+  /** Takes a text that `load` has refused, and applies what it takes away, until the next `load`. */
+  narrow(text: string): void {
+    this.#authenticator.replace(remainingCredentials(this.#lastGood, text));
+    this.#isFileFaulty = true;
   }
 
   /** The first expiry of each name. A token that its client has replaced may expire unnoticed. */
@@ -80,6 +92,12 @@ export class AccessGuard {
 
   #refusal(identity: Identity, request: FastifyRequest, reply: FastifyReply): OpError | undefined {
     const { failures } = this.#deps.metrics;
+    if (this.#isFileFaulty && this.#awaitsRepair(identity, request)) {
+      failures.inc({ reason: "file" });
+      const text =
+        "the server's auth.credentials_file has a fault, so this credential cannot be checked; try again when it is repaired. The log and /status name the fault";
+      return new OpError("credentials-file-faulty", text);
+    }
     if (typeof identity === "object") {
       if (this.#hasExpired(identity)) {
         failures.inc({ reason: "expired" });
@@ -107,6 +125,14 @@ export class AccessGuard {
         ? "the token, or the user name and password, is wrong"
         : "a credential is needed: send a bearer token, or a user name and password",
     );
+  }
+
+  /** A sender drops its samples after a 4xx, and the fault may be all that is wrong with its credential. */
+  #awaitsRepair(identity: Identity, request: FastifyRequest): boolean {
+    const { access, showsHealth } = request.routeOptions.config;
+    if (typeof identity !== "object") return identity === "wrong" && access === "write";
+    if (access === "write") return this.#whyForbidden(identity, request) !== undefined;
+    return identity.isInDoubt === true && showsHealth !== true;
   }
 
   /** A team must find the push among its rejections, because its sender drops the samples. */

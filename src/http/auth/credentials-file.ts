@@ -1,6 +1,6 @@
 /** Reads the file of `-auth.credentials-file` (docs/operate/security.md). */
 
-import { isNode, LineCounter, parseDocument } from "yaml";
+import { type Document, isNode, LineCounter, parseDocument } from "yaml";
 import * as z from "zod";
 import { toDotPath } from "zod/v4/core";
 import { errorMessage } from "../../base/errors.ts";
@@ -37,7 +37,14 @@ export interface Credential extends Caller {
   readonly selectorTexts: readonly string[];
   /** Infinity: never. */
   readonly expiresMs: number;
+  /** The file has a fault that hides what its entry now allows (faulty-file.ts). */
+  readonly isInDoubt?: true;
 }
+
+/** It has the fields of an entry that are valid by themselves. */
+export type EntryFields = {
+  readonly [Field in keyof Credential]?: Credential[Field] | undefined;
+} & { readonly isValid: boolean };
 
 /** May open the status pages. */
 export function isOperator({ scopes, tenants }: Caller): boolean {
@@ -105,17 +112,18 @@ const EXPIRY = z.string().transform((text, context) => {
   return z.NEVER;
 });
 
-const FILE = z.strictObject({
-  credentials: z.array(
-    z.strictObject({
-      name: z.string().regex(/^[\w.@-]{1,128}$/, "must be 1 to 128 letters, digits and _.@-"),
-      hash: HASH,
-      tenants: z.array(TENANT).min(1, `must name a tenant, or "${ALL_TENANTS}" for all`),
-      scopes: z.array(z.enum(SCOPES)).min(1, `must name at least one of ${SCOPES.join(", ")}`),
-      selectors: z.array(SELECTOR).min(1, "must have a selector, or be left out").optional(),
-      expires: EXPIRY.default(Infinity),
-    }),
-  ),
+const ENTRY = z.strictObject({
+  name: z.string().regex(/^[\w.@-]{1,128}$/, "must be 1 to 128 letters, digits and _.@-"),
+  hash: HASH,
+  tenants: z.array(TENANT).min(1, `must name a tenant, or "${ALL_TENANTS}" for all`),
+  scopes: z.array(z.enum(SCOPES)).min(1, `must name at least one of ${SCOPES.join(", ")}`),
+  selectors: z.array(SELECTOR).min(1, "must have a selector, or be left out").optional(),
+  expires: EXPIRY.default(Infinity),
+});
+
+const FILE = z.strictObject({ credentials: z.array(ENTRY) });
+const ANY_ENTRIES = z.strictObject({
+  credentials: z.array(z.record(z.string(), z.unknown()).catch({})),
 });
 
 /** Throws an Error that names the line and the field. */
@@ -135,8 +143,37 @@ export function parseCredentials(rawText: string): Credential[] {
   }
 }
 
-function parse(text: string): Credential[] {
-  const lineCounter = new LineCounter();
+/** Returns undefined if the text has no list of entries that can be read. */
+export function readableEntries(text: string): EntryFields[] | undefined {
+  let entries: Record<string, unknown>[];
+  try {
+    if (settingsSizeProblem(text) !== undefined) return undefined;
+    entries = ANY_ENTRIES.parse(
+      documentOf(withoutLoneCr(text), new LineCounter()).toJS(),
+    ).credentials;
+  } catch {
+    return undefined;
+  }
+  const { shape } = ENTRY;
+  return entries.map((entry) => {
+    const tenants = shape.tenants.safeParse(entry["tenants"]).data;
+    const scopes = shape.scopes.safeParse(entry["scopes"]).data;
+    const selectors = shape.selectors.safeParse(entry["selectors"]).data;
+    return {
+      isValid:
+        ENTRY.safeParse(entry).success && !(selectors && scopes?.some((one) => one !== "read")),
+      name: shape.name.safeParse(entry["name"]).data,
+      hash: shape.hash.safeParse(entry["hash"]).data,
+      tenants: tenants && new Set(tenants),
+      scopes: scopes && new Set(scopes),
+      selectors: selectors && joinedSelectors(selectors.map(({ parsed }) => parsed)),
+      selectorTexts: selectors?.map((one) => one.text),
+      expiresMs: shape.expires.safeParse(entry["expires"]).data,
+    };
+  });
+}
+
+function documentOf(text: string, lineCounter: LineCounter): Document {
   // "failsafe": a tenant or a name such as 007 stays text.
   const document = parseDocument(text, {
     schema: "failsafe",
@@ -156,6 +193,12 @@ function parse(text: string): Credential[] {
   if (problem !== undefined) {
     throw new Error(`line ${lineCounter.linePos(problem.offset).line}: ${problem.message}`);
   }
+  return document;
+}
+
+function parse(text: string): Credential[] {
+  const lineCounter = new LineCounter();
+  const document = documentOf(text, lineCounter);
   const faultAt = (path: readonly PropertyKey[], message: string): Error => {
     const node = path
       .map((_, index) => document.getIn(path.slice(0, index + 1), true))

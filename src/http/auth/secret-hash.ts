@@ -47,6 +47,12 @@ export function tryParseHash(text: string): SecretHash | undefined {
   };
 }
 
+/** Finds them in a text that is not valid YAML. */
+export function hashesIn(text: string): SecretHash[] {
+  const found = text.match(/sha256:\w+|\$scrypt\$[\w=,]+\$[\w+/$]+/gi) ?? [];
+  return found.flatMap((one) => tryParseHash(one) ?? []);
+}
+
 /** Tells entries apart, and gives nothing to test a guess against: a password's is from its salt, and a token cannot be guessed. */
 export function idOf(secret: SecretHash): string {
   return (secret.kind === "sha256" ? secret.digest : hash("sha256", secret.salt, "hex")).slice(

@@ -23,6 +23,12 @@ export const ACCESS_ERROR_RULES: Readonly<Record<string, ErrorRule>> = {
     "internal",
     "At start: a member of a cluster, a lone ruler, or a data directory of release 0.4.0 or earlier, needs credentials or `-server.http-listen-address`. The message has the lines to add.",
   ),
+  "credentials-file-faulty": rule(
+    503,
+    "unavailable",
+    "The credentials file has a fault, and this credential is not confirmed by the rest of it. Repair the file; senders retry.",
+    "debug",
+  ),
   "authentication-busy": rule(
     503,
     "unavailable",
