@@ -124,6 +124,7 @@ test("check reads folders and names each problem", async () => {
     status: 1,
     text: "/r: no rule files were found",
   });
+  assert.equal((await run({ "a.yaml": "" }, ["check", "/r"])).status, 1);
   const barren = await run({ ...files, "docs/x.md": "" }, ["check", "/r/sub", "/r/docs"]);
   assert.equal(barren.status, 1);
   assert.match(barren.text, /^\/r\/docs: no rule files were found$/m);

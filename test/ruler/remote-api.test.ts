@@ -30,7 +30,11 @@ test("a query frontend serves the configuration API through a ruler, and offers 
   assert.equal(await offered(), "true");
   assert.deepEqual(await call("GET", "config/v1/rules/test/test"), [404, "group does not exist\n"]);
   const group = "name: g\nrules:\n  - record: r\n    expr: vector(1)\n";
-  assert.equal((await call("POST", "config/v1/rules/n%2Fs", group))[0], 202);
+  assert.equal((await call("POST", "config/v1/rules/n%2Fs?owner=ci", group))[0], 202);
+  assert.equal((await call("POST", "config/v1/rules-dry-run/tried", group))[0], 202);
+  assert.equal((await call("DELETE", "config/v1/rules-dry-run/n%2Fs/g"))[0], 202);
+  const { owners } = JSON.parse((await call("GET", "config/v1/rules?owners=true"))[1]);
+  assert.deepEqual(owners, [{ namespace: "n/s", group: "g", owner: "ci" }]);
   const stored = await call("GET", "config/v1/rules/n%2Fs/g", undefined, ruler);
   assert.match(stored[1], /vector\(1\)/);
   assert.deepEqual(await call("GET", "config/v1/rules/n%2Fs/g"), stored);

@@ -167,9 +167,10 @@ async function check(args: string[], machine: CommandMachine): Promise<ExitCode>
     nameBytesMax: NAME_BYTES_MAX[values["object-storage"] ? "s3" : "filesystem"],
   };
   pushAll(problems, serverProblems(groups, settings));
+  const rules = groups.reduce((sum, { group }) => sum + group.rules.length, 0);
+  if (rules + problems.length === 0) problems.push("the files have no rules");
   for (const problem of problems) machine.out(problem);
   if (problems.length > 0) return EXIT.refused;
-  const rules = groups.reduce((sum, { group }) => sum + group.rules.length, 0);
   machine.out(
     `The rules are valid. Files: ${files.length}, groups: ${groups.length}, rules: ${rules}.`,
   );
