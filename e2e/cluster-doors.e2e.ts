@@ -1,11 +1,11 @@
 /** Who may talk to a cluster: its two listeners, its secret, its label, and strangers at its ports. */
 import assert from "node:assert/strict";
-import { createHash } from "node:crypto";
+import { createHash, hkdfSync } from "node:crypto";
 import { createSocket } from "node:dgram";
 import { once } from "node:events";
 import { connect } from "node:net";
 import { test } from "node:test";
-import { request } from "undici";
+import { Agent, request } from "undici";
 import { SEED } from "../test/testkit/seed.ts";
 import { Cluster, PATIENT_WRITES, ringOf } from "./harness/cluster.ts";
 import type { ClusterNode } from "./harness/cluster-node.ts";
@@ -62,12 +62,13 @@ test("the public port knows nothing of RPC, the RPC port nothing else; strangers
   const known = { authorization: `Bearer ${Buffer.from("correct horse").toString("base64url")}` };
   const [ingester] = cluster.ingesters;
   assert.ok(ingester !== undefined);
+  const psk = Buffer.from(hkdfSync("sha256", ",correct horse", "muninn", "rpc key", 32));
   for (const path of PUBLIC_PATHS) {
-    const { status } = await askRpc(ingester, path, { ...known, "x-muninn-cluster": "e2e" });
+    const { status } = await askRpc(ingester, path, { ...known, "x-muninn-cluster": "e2e" }, psk);
     assert.equal(status, 404, `${path} on the RPC port, with the secret`);
   }
-  const foreign = await askRpc(ingester, "/rpc/v1/health", { ...known, "x-muninn-cluster": "x" });
-  assert.ok(foreign.status >= 400 && foreign.status < 500, `another label: ${foreign.text}`);
+  const foreign = await askRpc(ingester, "/rpc/v1/health", { ...known, "x-muninn-cluster": "x" }, psk);
+  assert.equal(foreign.status, 421, `another label: ${foreign.text}`);
 
   await stranger.stop();
   stranger.flags = [...stranger.flags, "-server.rpc-secret=battery staple"];
@@ -179,8 +180,14 @@ async function askRpc(
   { place: { host, rpcPort } }: ClusterNode,
   path: string,
   headers: Readonly<Record<string, string>> = {},
+  psk?: Buffer,
 ): Promise<{ status: number; text: string }> {
-  const { statusCode, body } = await request(`http://${host}:${rpcPort}${path}`, {
+  const pskCallback = () => {
+    return psk ? { psk, identity: createHash("sha256").update(psk).digest("hex").slice(0, 16) } : null;
+  };
+  const tls = { pskCallback, ciphers: "TLS_AES_128_GCM_SHA256" };
+  const { statusCode, body } = await request(`${psk ? "https" : "http"}://${host}:${rpcPort}${path}`, {
+    dispatcher: new Agent({ connect: tls, allowH2: false, pipelining: 0 }),
     method: path.endsWith("push") ? "POST" : "GET",
     headers: { "x-scope-orgid": TENANT, ...headers },
     body: path.endsWith("push") ? encodeBody([]) : null,

@@ -1,13 +1,14 @@
 /** The previous release beside this checkout: the steps of docs/operate/upgrade.md, there and back. */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
-import { createHash } from "node:crypto";
+import { createHash, hkdfSync } from "node:crypto";
 import { globSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
+import { RecordingProxy } from "../test/testkit/recording-proxy.ts";
 import { Cluster, PATIENT_WRITES } from "./harness/cluster.ts";
-import type { ClusterNode } from "./harness/cluster-node.ts";
+import { ClusterNode, type NodePlace } from "./harness/cluster-node.ts";
 import { ClusterWriter } from "./harness/cluster-writer.ts";
 import { compacted } from "./harness/compaction.ts";
 import { temporaryFolder } from "./harness/folder.ts";
@@ -24,6 +25,13 @@ const OLD = skip === false ? await buildRelease() : "";
 
 const TENANT = "load";
 const WAIT_MS = 120_000;
+const SECRET = "the secret of the rolling cluster";
+/** The previous release sends it in clear text. */
+const TOKEN = Buffer.from(
+  Buffer.from(hkdfSync("sha256", SECRET, "muninn", "rpc token", 32)).toString("hex"),
+).toString("base64url");
+/** The others reach these through a recording proxy. */
+const RECORDED = ["ingester-1", "querier-1", "store-gateway-1", "ruler-1"];
 
 /**
  * Writers of new formats go before their readers. The way back takes the same order, so every role runs beside every other in
@@ -122,7 +130,7 @@ class Load {
 }
 
 /** Every role of the release, on the bucket that it once wrote. */
-async function startCluster(folder: string): Promise<Cluster> {
+async function startCluster(folder: string, proxies: ReadonlyMap<string, RecordingProxy>): Promise<Cluster> {
   const fixture = join(import.meta.dirname, `upgrade/${PREVIOUS.commit}.tar.gz`);
   execFileSync("tar", ["-xzf", fixture, "-C", folder]);
   const bucket = join(folder, "blocks");
@@ -134,8 +142,17 @@ async function startCluster(folder: string): Promise<Cluster> {
   ]) {
     await rm(join(bucket, path), { recursive: true, force: true });
   }
+  const places: Record<string, NodePlace> = {};
+  const flagsOf: Record<string, string[]> = {};
+  for (const [name, proxy] of proxies) {
+    places[name] = await ClusterNode.freePlace();
+    proxy.targetPort = places[name].rpcPort;
+    flagsOf[name] = [`-ingester.ring.instance-port=${proxy.port}`];
+  }
   return await Cluster.start({
     checkout: OLD,
+    places,
+    flagsOf,
     queriers: 2,
     frontends: 1,
     storeGateways: 2,
@@ -143,6 +160,7 @@ async function startCluster(folder: string): Promise<Cluster> {
     rulers: 2,
     flags: [
       PATIENT_WRITES,
+      `-cluster.secret=${SECRET}`,
       `-blocks-storage.filesystem.dir=${bucket}`,
       "-ingester.ring.heartbeat-timeout=1m",
       "-querier.ring.heartbeat-timeout=1m",
@@ -180,16 +198,28 @@ test("a cluster under load is upgraded and rolled back, and no write or query fa
   skip,
 }, async () => {
   await using folder = await temporaryFolder("rolling");
-  await using cluster = await startCluster(folder.path);
+  using stack = new DisposableStack();
+  const proxies = new Map<string, RecordingProxy>();
+  for (const name of RECORDED) proxies.set(name, stack.use(await RecordingProxy.open(0)));
+  const overheard = (): string => Array.from(proxies.values(), (proxy) => proxy.take()).join();
+  await using cluster = await startCluster(folder.path, proxies);
   await compacted(cluster.node("compactor-1").muninn);
   await using load = new Load(cluster);
   const alerts = await startRules(cluster.node("ruler-1").muninn, Date.now);
 
   for (const node of inOrder(cluster)) await load.replace(node, undefined);
+  assert.ok(overheard().includes(TOKEN));
+  const withToken = fetch(`http://127.0.0.1:${cluster.node("ingester-2").place.rpcPort}/rpc/v1/health`, {
+    headers: { authorization: `Bearer ${TOKEN}`, "x-muninn-cluster": "e2e" },
+  });
   await assertNoWarnings(cluster, "upgraded");
   await cluster.node("ingester-1").muninn.flush();
   await compacted(cluster.node("compactor-1").muninn);
   await load.check("upgraded");
+  assert.equal((await withToken).status, 401);
+  const encrypted = overheard();
+  assert.ok(encrypted.length > 10_000);
+  assert.ok(!/Bearer|HTTP\/1|team-b|__name__/.test(encrypted), "clear text after the upgrade");
 
   for (const node of inOrder(cluster)) await load.replace(node, OLD);
   await assertNoWarnings(cluster, "rolled back");

@@ -65,6 +65,8 @@ export function metaOf(context: Context, startedAtMs: number, flags: MetaFlags):
     // A compactor of 0.5.0 writes no lossless copy beside a member without this.
     lossless: "yes",
     ...(context.config.server.rpcTls.certFile !== "" && { tls: "yes" }),
+    // Members without this cannot encrypt RPC with the secret.
+    psk: "yes",
     tokens: tokenFingerprints(context.config),
     ...(memberlist.clusterLabel === "" && {
       label: clusterLabel(context.config, context.explicit),

@@ -35,8 +35,9 @@ import type { Cluster } from "./cluster.ts";
 import { instanceId } from "./ring-names.ts";
 import type { Rings } from "./rings.ts";
 import { untilAccepted } from "./rpc-acceptance.ts";
+import { ClearTextForOldMembers } from "./rpc-clear-text.ts";
 import { rpcExposureWarning, watchClientTls, watchServerTls } from "./rpc-security.ts";
-import { rpcTokens } from "./secrets.ts";
+import { rpcKeys, rpcTokens } from "./secrets.ts";
 
 export interface RpcDependencies {
   readonly cluster: Cluster;
@@ -61,6 +62,7 @@ export class Rpc {
   readonly #routes: RpcRoute[] = [];
   #local: LocalIngester | undefined;
   #options: RpcClientOptions | undefined;
+  #clearText: ClearTextForOldMembers | undefined;
   #server: RpcServer | undefined;
   #pool: IngesterPool | undefined;
   #gateways: StoreGatewayPool | undefined;
@@ -129,6 +131,7 @@ export class Rpc {
     const { machine, registry } = this.#context;
     const logger = machine.logger.child({ component: "rpc" });
     const common = { clock: machine.clock, logger, registry };
+    this.#clearText = new ClearTextForOldMembers(gossip, machine.clock);
     const clientOptions = await this.#readClientOptions();
     const acceptance = { gossip, rings: rings.all, options: clientOptions, clock: machine.clock };
     await untilAccepted(acceptance, (text) => {
@@ -157,6 +160,7 @@ export class Rpc {
 
   async stop(): Promise<void> {
     await this.#server?.shutdown();
+    this.#clearText?.stop();
     await this.#pool?.close();
     await this.#gateways?.close();
   }
@@ -184,6 +188,8 @@ export class Rpc {
       otherLabels: this.#deps.cluster.labels,
       secret,
       otherSecrets,
+      keys: rpcKeys(this.#context.config).accepted,
+      clearText: this.#clearText,
       bodySizeMaxBytes: server.rpcMaxRecvMsgSizeBytes,
       // One of the largest calls must fit.
       bodiesSizeMaxBytes: Math.max(
@@ -204,6 +210,8 @@ export class Rpc {
         return cluster.label;
       },
       secret: rpcTokens(this.#context.config)[0] ?? "",
+      key: rpcKeys(this.#context.config).own,
+      clearText: this.#clearText,
       pushTimeoutMs: distributor.remoteTimeoutMs,
       readTimeoutMs: querier.timeoutMs,
       responseSizeMaxBytes: ingesterClient.maxResponseSizeBytes,

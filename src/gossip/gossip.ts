@@ -267,6 +267,17 @@ export class Gossip {
     await this.#streams.tell(to, { type: "user", payload }, timeoutMs);
   }
 
+  /** Resolves if that member answers over TCP. The sequence number is random, so a recorded answer does not fit. */
+  async ping(member: Member, timeoutMs: number): Promise<void> {
+    const sequence = this.#random.uint32();
+    const source = { sourceHost: "", sourcePort: 0, sourceNode: "" };
+    const ping = { type: "ping", sequence, node: member.name, ...source } as const;
+    const answer = await this.#streams.ask(member, ping, timeoutMs);
+    if (answer.type !== "ack" || answer.sequence !== sequence) {
+      throw new Error("the answer to a ping is not its acknowledgement");
+    }
+  }
+
   get #running(): Membership {
     return must(this.#membership, "gossip is used before it is started");
   }

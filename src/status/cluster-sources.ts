@@ -8,7 +8,7 @@ import { parseMeta } from "../cluster/members.ts";
 import { statisticsRing } from "../cluster/ring-shares.ts";
 import type { Rings } from "../cluster/rings.ts";
 import type { Rpc } from "../cluster/rpc.ts";
-import { rpcTokens } from "../cluster/secrets.ts";
+import { rpcKeys } from "../cluster/secrets.ts";
 import type { HaTracker } from "../distributor/ha-tracker/ha-tracker.ts";
 import { REPLICA_VALUE } from "../distributor/ha-tracker/replica-value.ts";
 import type { Gossip } from "../gossip/gossip.ts";
@@ -56,9 +56,9 @@ export function clusterSources({ machine }: Context, parts: ClusterParts): Clust
 
 /** Of the forms. Members that share a secret show forms that each of them takes; others take only their own. */
 export function formKey({ config, machine }: Context, cluster: Cluster): Uint8Array {
-  const [token = ""] = rpcTokens(config);
-  if (token !== "") {
-    return createHmac("sha256", token).update(`forms of ${cluster.label}`).digest();
+  const { own } = rpcKeys(config);
+  if (own !== undefined) {
+    return createHmac("sha256", own).update(`forms of ${cluster.label}`).digest();
   }
   return new Uint8Array(Uint32Array.from({ length: 8 }, () => machine.random.uint32()).buffer);
 }

@@ -3,12 +3,13 @@
  * comes first, so that an unauthenticated peer learns nothing else.
  */
 import { timingSafeEqual } from "node:crypto";
-import type { IncomingHttpHeaders } from "node:http";
+import type { IncomingHttpHeaders, IncomingMessage } from "node:http";
 import { OpError } from "../../base/errors.ts";
 import { isBrowser } from "../../http/foreign-host.ts";
 import { parseTenant, parseTenants } from "../../http/tenancy.ts";
 import { epochMismatch } from "../epoch.ts";
-import type { RpcServerOptions } from "./options.ts";
+import type { ClearText, RpcServerOptions } from "./options.ts";
+import type { Socket } from "./outbox.ts";
 import {
   CLUSTER_HEADER,
   clusterValue,
@@ -23,6 +24,10 @@ export class Admission {
   readonly #accepted: readonly string[];
   readonly #secrets: readonly SecretCheck[] | undefined;
   readonly #epochMs: () => number | undefined;
+  readonly #needsKey: boolean;
+  readonly #clearText: ClearText | undefined;
+  /** The connections that may do without the key. */
+  readonly #excepted = new WeakSet<Socket>();
 
   /** `epochMs`: the local ingester's registration epoch, once it is in the ring. */
   constructor(
@@ -31,7 +36,9 @@ export class Admission {
       otherLabels = [],
       secret,
       otherSecrets = [],
-    }: Pick<RpcServerOptions, "clusterLabel" | "otherLabels" | "secret" | "otherSecrets">,
+      keys = [],
+      clearText,
+    }: RpcServerOptions,
     epochMs: () => number | undefined,
   ) {
     this.#epochMs = epochMs;
@@ -41,15 +48,46 @@ export class Admission {
     this.#secrets = secrets.includes("")
       ? undefined
       : secrets.map((one) => new SecretCheck(secretValue(one)));
+    this.#needsKey = keys.length > 0 && this.#secrets !== undefined;
+    this.#clearText = clearText;
+  }
+
+  /** Calls `proceed` when `refusal` can decide. Only the right secret in clear text makes it wait. */
+  whenDecidable({ socket, headers }: IncomingMessage, proceed: () => void): void {
+    const clearText = this.#clearText;
+    if (clearText === undefined || !this.#lacksKey(socket) || this.#secretRefusal(headers)) {
+      proceed();
+      return;
+    }
+    void clearText.isNeeded().then((isNeeded) => {
+      if (isNeeded && !this.#excepted.has(socket)) {
+        this.#excepted.add(socket);
+        clearText.closeWhenUnneeded(socket);
+      }
+      if (!socket.destroyed) proceed();
+    });
   }
 
   /** Undefined if the call is admitted. */
-  refusal(path: string, headers: IncomingHttpHeaders): OpError | undefined {
+  refusal({ url = "", headers, socket }: IncomingMessage): OpError | undefined {
     return (
       this.#secretRefusal(headers) ??
-      versionRefusal(path) ??
+      this.#clearTextRefusal(socket) ??
+      versionRefusal(url) ??
       this.#clusterRefusal(headers) ??
       this.#epochRefusal(headers)
+    );
+  }
+
+  #lacksKey(socket: Socket): boolean {
+    return this.#needsKey && !("encrypted" in socket) && !this.#excepted.has(socket);
+  }
+
+  #clearTextRefusal(socket: Socket): OpError | undefined {
+    if (!this.#lacksKey(socket)) return undefined;
+    return new OpError(
+      "rpc-unauthorized",
+      "the call is not encrypted with the secret, and gossip knows no running member of release 0.5.0",
     );
   }
 

@@ -1,3 +1,5 @@
+import type { Socket } from "./outbox.ts";
+
 /** The RPC server's options (`-server.rpc-…`). */
 export interface RpcServerOptions {
   /** "" listens on every address, IPv4 and IPv6. */
@@ -11,6 +13,9 @@ export interface RpcServerOptions {
   readonly secret: string;
   /** Accepted too, while the secret changes; "" among them also disables the check. */
   readonly otherSecrets?: readonly string[];
+  /** Pre-shared keys of TLS, unless `tls` is set. With one, a secret that is required must not come in clear text. */
+  readonly keys?: readonly Uint8Array[];
+  readonly clearText?: ClearText | undefined;
   readonly tls?: RpcServerTls | undefined;
   /** Per request. */
   readonly bodySizeMaxBytes: number;
@@ -24,6 +29,13 @@ export interface RpcServerOptions {
   readonly shutdownTimeoutMs: number;
   /** 0 = unlimited. */
   readonly connectionsMax: number;
+}
+
+/** The exception to encryption with a key, for members of the previous release. */
+export interface ClearText {
+  /** Whether such a member runs. It waits a few seconds before it says no. */
+  isNeeded(): Promise<boolean>;
+  closeWhenUnneeded(socket: Socket): void;
 }
 
 /** PEM texts. */
@@ -55,6 +67,9 @@ export const RPC_SERVER_DEFAULTS: RpcServerOptions = {
 export interface RpcClientOptions {
   readonly clusterLabel: string;
   readonly secret: string;
+  /** The pre-shared key of TLS, unless `tls` is set. */
+  readonly key?: Uint8Array | undefined;
+  readonly clearText?: ClearText | undefined;
   readonly tls?: RpcClientTls | undefined;
   readonly connectTimeoutMs: number;
   /** Until the last byte of the response. */

@@ -11,6 +11,7 @@ import type { Admit } from "../../base/retry-for-memory.ts";
 import { request as httpRequest } from "../../sys/node-http.ts";
 import { expectedServer } from "../../sys/tls-name.ts";
 import { abortReason } from "./abort-reason.ts";
+import { CONNECT_TIMEOUT, dial, dialOptions } from "./dial.ts";
 import type { RpcClientOptions } from "./options.ts";
 import { Outbox, type Socket } from "./outbox.ts";
 import {
@@ -103,10 +104,14 @@ export class OutgoingStreams {
     // The oldest first, so that those beyond what is needed fall idle.
     for (const stream of this.#open) if (stream.takesCalls) return stream;
     try {
-      const opened = this.#newRequest();
+      const ended = new AbortController();
+      const opened = this.#newRequest(ended.signal);
       const stream = new OutgoingStream(this.#peer, opened, this.#options, this.#clock);
       this.#open.add(stream);
-      void stream.closed.then(() => this.#open.delete(stream));
+      void stream.closed.then(() => {
+        this.#open.delete(stream);
+        ended.abort();
+      });
       return stream;
     } catch (error) {
       return unreachable(this.#peer, error);
@@ -114,7 +119,7 @@ export class OutgoingStreams {
   }
 
   /** Throws if the address is none. */
-  #newRequest(): ClientRequest {
+  #newRequest(ended: AbortSignal): ClientRequest {
     const { tls, path } = this.#options;
     const origin = new URL(`${tls === undefined ? "http" : "https"}://${this.#peer.address}`);
     const url = new URL(path, origin);
@@ -123,6 +128,19 @@ export class OutgoingStreams {
       connection: "upgrade",
       upgrade: STREAM_PROTOCOL,
     };
+    const withKey = dialOptions(this.#options);
+    if (withKey !== undefined) {
+      return httpRequest(url, {
+        headers,
+        createConnection: (_target, done) => {
+          dial(this.#peer, withKey, this.#clock, ended).then(
+            (socket) => done(null, socket),
+            (error: Error) => done(error, undefined as never),
+          );
+          return undefined;
+        },
+      });
+    }
     if (tls === undefined) return httpRequest(url, { headers, agent: false });
     const { ca, cert, key, serverName } = tls;
     return httpsRequest(url, {
@@ -173,6 +191,8 @@ class OutgoingStream {
     );
     // The request is out, so there is a connection. A busy member may take as long for the upgrade as for the only call that waits for it.
     if (options.isExclusive) request.on("finish", () => this.#connecting.cancel());
+    // `dial` has its own deadlines, and allows for a busy member too.
+    if (options.isExclusive && dialOptions(options) !== undefined) this.#connecting.cancel();
     request.on("upgrade", (_response, socket, head) => this.#opened(socket as Socket, head));
     request.on("response", (response) => this.#refused(response));
     request.on("error", (error) => this.end(unreachable(peer, error)));
@@ -332,7 +352,4 @@ class OutgoingStream {
   }
 }
 
-const CONNECT_TIMEOUT = Object.assign(new Error("connection timed out"), {
-  code: "UND_ERR_CONNECT_TIMEOUT",
-});
 const BROKEN = Object.assign(new Error("closed"), { code: "ECONNRESET" });

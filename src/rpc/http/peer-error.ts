@@ -68,6 +68,7 @@ const SLOW = new Set(["ETIMEDOUT", "UND_ERR_CONNECT_TIMEOUT", "EHOSTUNREACH", "E
 
 /** A connection failure; "ingester-timeout" if it took a timeout to detect. */
 export function unreachable(peer: Peer, cause: unknown): OpError {
+  if (cause instanceof OpError) return cause;
   const code = codeOf(cause);
   const message = cause instanceof Error ? cause.message : String(cause);
   const known = REASONS[code];
@@ -76,6 +77,26 @@ export function unreachable(peer: Peer, cause: unknown): OpError {
     SLOW.has(code) ? "ingester-timeout" : "ingester-unreachable",
     `${peerName(peer)} cannot be reached: ${why}`,
     { instance: peer.instanceId, address: peer.address },
+    { cause },
+  );
+}
+
+/** The peer has answered a TLS handshake with something that is not TLS. */
+export function isClearTextReply(cause: unknown): boolean {
+  const code = codeOf(cause);
+  // Node reports an error of OpenSSL as EPROTO if a write is pending.
+  if (code === "EPROTO") return /wrong version number|packet length too long/.test(String(cause));
+  return REASONS[code] === NO_TLS;
+}
+
+/** A failure to connect with the cluster's key. */
+export function handshakeFailure(peer: Peer, cause: unknown): OpError {
+  const isRefused = isClearTextReply(cause) || /^ERR_SSL_.*ALERT/.test(codeOf(cause));
+  if (!isRefused) return unreachable(peer, cause);
+  return new OpError(
+    "rpc-unauthorized",
+    `${peerName(peer)} refused the call: the secret is wrong: -cluster.secret, or -server.rpc-secret, must be the same on all members`,
+    { instance: peer.instanceId, httpStatus: 500 },
     { cause },
   );
 }

@@ -4,7 +4,7 @@
  */
 
 import { createRequire } from "node:module";
-import type { Dispatcher, Pool } from "undici";
+import type { buildConnector, Dispatcher, Pool } from "undici";
 import type { Clock, Timer } from "../../base/clock.ts";
 import { OpError } from "../../base/errors.ts";
 import { type Admit, retryForMemory } from "../../base/retry-for-memory.ts";
@@ -13,6 +13,7 @@ import { TENANT_HEADER } from "../../http/tenancy.ts";
 import { SeriesSetReceiver } from "../../storage/series-set-frame.ts";
 import { expectedServer } from "../../sys/tls-name.ts";
 import { abortReason } from "./abort-reason.ts";
+import { type DialOptions, dial, dialOptions } from "./dial.ts";
 import type { RpcClientOptions } from "./options.ts";
 import {
   malformedResponse,
@@ -83,12 +84,16 @@ export class RpcConnection {
   readonly #pool: Pool | OpError;
   readonly #options: RpcClientOptions;
   #closed: Promise<void> | undefined;
+  #callCount = 0;
+  /** Ends the handshakes in progress. */
+  #dials: AbortController | undefined;
 
   constructor(peer: Peer, options: RpcClientOptions, clock: Clock) {
     this.peer = peer;
     this.#clock = clock;
     this.#options = options;
-    this.#pool = openPool(peer, options);
+    const withKey = dialOptions(options);
+    this.#pool = openPool(peer, options, withKey && this.#connector(withKey));
   }
 
   /**
@@ -98,13 +103,35 @@ export class RpcConnection {
     return retryForMemory(call.budget, (admit) => this.#dispatch(call, admit));
   }
 
+  #connector(options: DialOptions): buildConnector.connector {
+    return (_target, done) => {
+      const signal =
+        this.#callCount === 0
+          ? AbortSignal.abort()
+          : (this.#dials ??= new AbortController()).signal;
+      dial(this.peer, options, this.#clock, signal).then(
+        (socket) => done(null, socket),
+        (error: Error) => done(error, null),
+      );
+    };
+  }
+
+  /** undici keeps a call that has failed until it has a connection, so a frozen peer's handshake would delay `close`. */
+  readonly #onSettled = (): void => {
+    if (--this.#callCount > 0) return;
+    this.#dials?.abort();
+    this.#dials = undefined;
+  };
+
   #dispatch(call: OutgoingCall, admit: Admit): Promise<RpcResponse> {
     const { path, tenant, body, signal } = call;
     const pool = this.#pool;
     if (pool instanceof OpError) return Promise.reject(pool);
     if (signal?.aborted === true) return Promise.reject(abortReason(signal));
     return new Promise((resolve, reject) => {
-      const pending = new PendingCall(this.peer, call, this.#clock, { admit, resolve, reject });
+      const waiter = { admit, resolve, reject, onSettled: this.#onSettled };
+      this.#callCount++;
+      const pending = new PendingCall(this.peer, call, this.#clock, waiter);
       const headers =
         tenant === ""
           ? [...Object.entries(memberHeaders(this.#options, this.peer.epochMs)).flat()]
@@ -131,7 +158,7 @@ export class RpcConnection {
   }
 }
 
-function openPool(peer: Peer, options: RpcClientOptions): Pool | OpError {
+function openPool(peer: Peer, options: RpcClientOptions, connector: buildConnector.connector | undefined): Pool | OpError {
   const { tls } = options;
   // Loaded lazily: single-process mode never needs it.
   const { Pool, buildConnector } = require("undici") as typeof import("undici");
@@ -144,7 +171,7 @@ function openPool(peer: Peer, options: RpcClientOptions): Pool | OpError {
       headersTimeout: 0,
       bodyTimeout: 0,
       // Built for each connection, with the certificates of that moment.
-      connect: (target, done) =>
+      connect: connector ?? ((target, done) =>
         buildConnector({
           timeout: options.connectTimeoutMs,
           allowH2: false,
@@ -152,7 +179,7 @@ function openPool(peer: Peer, options: RpcClientOptions): Pool | OpError {
           ...(tls?.cert === undefined ? {} : { cert: tls.cert }),
           ...(tls?.key === undefined ? {} : { key: tls.key }),
           ...expectedServer(tls?.serverName),
-        })(target, done),
+        })(target, done)),
     });
   } catch (error) {
     return unreachable(peer, error);
@@ -163,6 +190,7 @@ interface Waiter {
   readonly admit: Admit;
   readonly resolve: (response: RpcResponse) => void;
   readonly reject: (error: OpError) => void;
+  readonly onSettled: () => void;
 }
 
 class PendingCall implements Dispatcher.DispatchHandler {
@@ -260,7 +288,7 @@ class PendingCall implements Dispatcher.DispatchHandler {
 
   onResponseError(_controller: Dispatcher.DispatchController, error: Error): void {
     if (!this.#settle()) return;
-    this.#waiter.reject(error instanceof OpError ? error : unreachable(this.#peer, error));
+    this.#waiter.reject(unreachable(this.#peer, error));
   }
 
   get #limitBytes(): number {
@@ -282,6 +310,7 @@ class PendingCall implements Dispatcher.DispatchHandler {
     if (this.#isSettled) return false;
     this.#isSettled = true;
     this.#timer.cancel();
+    this.#waiter.onSettled();
     this.#call.signal?.removeEventListener("abort", this.#onAbort);
     return true;
   }

@@ -39,6 +39,7 @@ import { IncomingStream, type StreamResponse, streamResponse } from "./incoming-
 import type { RpcServerOptions, RpcServerTls } from "./options.ts";
 import type { Socket } from "./outbox.ts";
 import { RING_HEADER, STREAM_PROTOCOL } from "./protocol.ts";
+import { PskListener } from "./psk-listener.ts";
 import type { RpcCall, RpcRoute } from "./rpc-route.ts";
 
 type AnyServer = Server | TlsServer;
@@ -99,6 +100,7 @@ export class RpcServer {
   readonly #noteGarbage: RpcServerDependencies["noteGarbage"];
   readonly #ringDigest: RpcServerDependencies["ringDigest"];
   readonly #server: AnyServer;
+  readonly #psk: PskListener | undefined;
   readonly #endpoints = new Map<string, Endpoint>();
   readonly #sockets = new Set<Socket>();
   readonly #unfinished = new Bag<ServerResponse>();
@@ -120,6 +122,9 @@ export class RpcServer {
     this.#noteGarbage = deps.noteGarbage;
     this.#limiters = { pushes: new BodyLimiter(options), reads: new BodyLimiter(options) };
     this.#server = newServer(options);
+    const { tls, keys = [], readTimeoutMs } = options;
+    const hasKey = tls === undefined && keys.length > 0;
+    this.#psk = hasKey ? new PskListener(this.#server, keys, readTimeoutMs) : undefined;
     this.#prepareServer();
     this.register([HEALTH]);
   }
@@ -149,7 +154,8 @@ export class RpcServer {
       throw listenError(error, `${listenAddress}:${listenPort}`, FLAGS);
     }
     const { address, port } = server.address() as ListenAddress;
-    this.#logger.info({ address, port, tls: this.#options.tls !== undefined }, "RPC listening");
+    const tls = this.#options.tls !== undefined || this.#psk !== undefined;
+    this.#logger.info({ address, port, tls }, "RPC listening");
     return { address, port };
   }
 
@@ -166,6 +172,7 @@ export class RpcServer {
     for (const stream of this.#streams) stream.goAway();
     // Node treats a connection that has sent nothing as a request in flight, and would wait for it.
     for (const socket of this.#sockets) if (socket.bytesRead === 0) socket.destroy();
+    this.#psk?.closeUnused();
     const deadline = this.#clock.after(this.#options.shutdownTimeoutMs, () => {
       this.#logger.warn({ calls: this.#unfinished.size }, "forcibly closing RPC connections");
       for (const socket of this.#sockets) socket.destroy();
@@ -177,10 +184,11 @@ export class RpcServer {
   #prepareServer(): void {
     const server: AnyServer = this.#server;
     server.on("request", (request: IncomingMessage, response: ServerResponse) => {
-      this.#onRequest(request, response);
+      this.#admission.whenDecidable(request, () => this.#onRequest(request, response));
     });
     server.on("upgrade", (request: IncomingMessage, socket: Duplex, head: Buffer) => {
-      this.#onUpgrade(request, socket as Socket, head);
+      socket.on("error", () => undefined);
+      this.#admission.whenDecidable(request, () => this.#onUpgrade(request, socket as Socket, head));
     });
     server.on("connection", (socket: Socket) => {
       this.#sockets.add(socket);
@@ -212,7 +220,7 @@ export class RpcServer {
   #onUpgrade(request: IncomingMessage, socket: Socket, head: Buffer): void {
     const path = request.url ?? "";
     const endpoint = this.#endpoints.get(path);
-    const refusal = this.#admission.refusal(path, request.headers);
+    const refusal = this.#admission.refusal(request);
     if (refusal !== undefined || endpoint === undefined || !isStreamOf(endpoint.route, request)) {
       this.#refuseStream(
         refusal ?? new OpError("not-found", `no such stream: ${shown(path)}`),
@@ -242,7 +250,6 @@ export class RpcServer {
 
   #refuseStream(error: OpError, socket: Socket): void {
     const { status, text } = this.#refusalOnStream(error, socket);
-    socket.on("error", () => undefined);
     socket.end(
       `HTTP/1.1 ${status} Refused\r\nconnection: close\r\ncontent-type: application/json\r\ncontent-length: ${Buffer.byteLength(text)}\r\n\r\n${text}`,
       () => socket.destroy(),
@@ -275,7 +282,7 @@ export class RpcServer {
 
   #admit(request: IncomingMessage): AdmittedCall | OpError {
     const path = request.url ?? "";
-    const refusal = this.#admission.refusal(path, request.headers);
+    const refusal = this.#admission.refusal(request);
     if (refusal !== undefined) return refusal;
     const endpoint = this.#endpoints.get(path);
     if (endpoint === undefined) return new OpError("not-found", `no such RPC path: ${shown(path)}`);
