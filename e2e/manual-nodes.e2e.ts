@@ -62,13 +62,17 @@ describe("the manual", { concurrency: true, skip: unlessInstalled("curl") }, () 
     await using stack = new AsyncDisposableStack();
     const machines = await Machines.create(stack);
     const [one, two, three] = await installThree(machines);
-    const [start] = blocksOf("start/cluster.md", "Three machines");
+    const [, start] = blocksOf("start/cluster.md", "Three machines");
     let status = "";
     for (const machine of [one, two, three]) {
       machine.settings = machines.settingsOf(SETTINGS);
       status = await machine.run(start);
     }
     assert.match(status, /instances: 3 \(3 ACTIVE\)/);
+    for (const path of ["/ingester/ring", "/prometheus/api/v1/labels"]) {
+      const headers = { "x-scope-orgid": TENANT };
+      assert.equal((await fetch(one.muninn.url + path, { headers })).status, 401);
+    }
     await write(one, "first");
     await assertComplete(three, 1);
 

@@ -152,6 +152,8 @@ export class Cluster implements AsyncDisposable {
         `-memberlist.bind-port=${isFirst ? gossipPort : await freePort()}`,
         `-memberlist.nodename=${name}`,
         "-memberlist.cluster-label=bench",
+        // A cluster on several machines has a secret. CLUSTER_SECRET=none shows what encryption costs.
+        `-cluster.secret=${process.env["CLUSTER_SECRET"] ?? "the secret of the benchmarks"}`,
         ...(isFirst ? [] : [`-memberlist.join=127.0.0.1:${gossipPort}`]),
         "-ingester.ring.instance-addr=127.0.0.1",
         `-ingester.ring.instance-id=${name}`,

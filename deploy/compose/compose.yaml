@@ -14,8 +14,7 @@ x-node: &node
     # Open to the other containers. Browsers are served only under these names.
     - "-server.http-listen-address=::"
     - -server.http-allowed-hosts=localhost,muninn
-    # Gossip and RPC are not published.
-    - -cluster.secret=${CLUSTER_SECRET:-none}
+    - -cluster.secret-file=/secret/cluster.secret
     - -runtime-config.file=/etc/muninn/runtime.yaml
     - -memberlist.join=muninn-1:7946,muninn-2:7946,muninn-3:7946
     - -memberlist.cluster-label=muninn-compose
@@ -38,6 +37,8 @@ x-node: &node
   depends_on:
     create-bucket:
       condition: service_completed_successfully
+    create-secret:
+      condition: service_completed_successfully
     redis:
       condition: service_started
   healthcheck:
@@ -57,17 +58,26 @@ services:
     <<: *node
     hostname: muninn-1
     ports: ["127.0.0.1:8080:8080"]
-    volumes: ["muninn-1:/data", "./muninn:/etc/muninn:ro"]
+    volumes: ["muninn-1:/data", "secret:/secret:ro", "./muninn:/etc/muninn:ro"]
   muninn-2:
     <<: *node
     hostname: muninn-2
     ports: ["127.0.0.1:8081:8080"]
-    volumes: ["muninn-2:/data", "./muninn:/etc/muninn:ro"]
+    volumes: ["muninn-2:/data", "secret:/secret:ro", "./muninn:/etc/muninn:ro"]
   muninn-3:
     <<: *node
     hostname: muninn-3
     ports: ["127.0.0.1:8082:8080"]
-    volumes: ["muninn-3:/data", "./muninn:/etc/muninn:ro"]
+    volumes: ["muninn-3:/data", "secret:/secret:ro", "./muninn:/etc/muninn:ro"]
+  # The nodes encrypt their traffic with this secret. In their image, /data belongs to their user.
+  create-secret:
+    build: ../..
+    working_dir: /data
+    entrypoint:
+      - sh
+      - -c
+      - umask 077; test -s cluster.secret || head -c 32 /dev/urandom | base64 > cluster.secret
+    volumes: ["secret:/data"]
 
   s3:
     image: &seaweedfs chrislusf/seaweedfs:4.18
@@ -128,5 +138,6 @@ volumes:
   muninn-1:
   muninn-2:
   muninn-3:
+  secret:
   s3:
   prometheus:

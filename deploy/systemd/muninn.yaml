@@ -7,7 +7,7 @@ data_dir: /var/lib/muninn
 multitenancy_enabled: true
 
 server:
-  # This machine only, because there is no authentication yet. "" is all addresses.
+  # This machine only, because there is no authentication yet. `auto` is all addresses once there are credentials.
   http_listen_address: 127.0.0.1
   http_listen_port: 8080
 

@@ -72,7 +72,7 @@ export async function checkCompose(folder: string, s3: S3Server): Promise<void> 
       assert.ok(type !== "bind" || existsSync(source), source);
     assert.ok(build === undefined || existsSync(join(build.context, build.dockerfile)));
   }
-  const nodes = Object.values(services).filter(({ build }) => build !== undefined);
+  const nodes = Object.values(services).filter(({ hostname }) => hostname !== undefined);
   assert.equal(nodes.length, 3);
   for (const { command } of nodes) assert.ok(command.includes("-server.http-listen-address=::"));
 
@@ -84,6 +84,10 @@ export async function checkCompose(folder: string, s3: S3Server): Promise<void> 
     });
 
   await s3.makeBucket(/-name (\S+)/.exec(service("create-bucket").entrypoint.join(" "))?.[1] ?? "");
+  const [shellName = "", ...script] = service("create-secret").entrypoint;
+  const secretVolume = join(folder, mounted(service("create-secret"), "/data"));
+  await mkdir(secretVolume);
+  await shell(secretVolume, shellName, ...script);
   containers.addresses.set("s3:8333", s3.endpoint);
   const redisPort = await freePort();
   containers.addresses.set("redis:6379", `127.0.0.1:${redisPort}`);

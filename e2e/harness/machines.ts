@@ -14,7 +14,7 @@ import { ClusterNode, type NodePlace } from "./cluster-node.ts";
 import { temporaryFolder } from "./folder.ts";
 import { freePort } from "./free-port.ts";
 import { ROOT } from "./installed.ts";
-import { runBlock } from "./manual.ts";
+import { blocksOf, runBlock } from "./manual.ts";
 import { Muninn } from "./muninn.ts";
 
 type Settings = Record<string, Record<string, unknown>>;
@@ -60,7 +60,8 @@ export class Machine {
         "sudo -E": "sudo",
         "sleep 2": "sleep 0.2",
       },
-      environment: { MUNINN_URL: url },
+      directory: path,
+      environment: { MUNINN_URL: url, MUNINN_TOKEN: await this.#machines.token("ops") },
     });
   }
 
@@ -100,6 +101,7 @@ export class Machine {
     this.#muninn = await Muninn.launch({
       dataDirectory: this.dataDirectory,
       port: httpPort,
+      token: "auth" in this.settings ? await this.#machines.token("test") : undefined,
       flags: [
         `-config.file=${file}`,
         `-runtime-config.file=${join(ROOT, "deploy/systemd/runtime.yaml")}`,
@@ -125,7 +127,9 @@ export class Machines {
   static async create(stack: AsyncDisposableStack): Promise<Machines> {
     const folder = stack.use(await temporaryFolder("machines"));
     const port = await freePort();
-    await writeFile(join(folder.path, "cluster.secret"), "the secret of three machines\n");
+    const [generate] = blocksOf("start/cluster.md", "Three machines");
+    const own = "muninn tool credential --file=credentials.yaml --name=test --tenants='*' --scopes=admin,read,write > test.token";
+    await runBlock(`${generate}${own}`, { directory: folder.path });
     const machines = new Machines(folder.path, `http://127.0.0.1:${port}`);
     stack.defer(async () => {
       for (const machine of machines.#all.values()) await machine.kill();
@@ -146,6 +150,10 @@ export class Machines {
     return machines;
   }
 
+  async token(name: string): Promise<string> {
+    return (await readFile(join(this.path, `${name}.token`), "utf8")).trim();
+  }
+
   /** The package starts a single process, before the operator can configure it. */
   async install(name: string): Promise<Machine> {
     const machine = new Machine(this, name, await ClusterNode.freePlace());
@@ -159,7 +167,7 @@ export class Machines {
   /** The settings of a YAML block, in which 10.0.0.N is the machine muninn-N. */
   settingsOf(block: string | undefined): Settings {
     const here = (block ?? assert.fail("no YAML block"))
-      .replace("/etc/muninn/cluster.secret", join(this.path, "cluster.secret"))
+      .replaceAll("/etc/muninn", this.path)
       .replace(/endpoint: \S+/, "endpoint: 127.0.0.1")
       .replaceAll(/10\.0\.0\.(\d)/g, (address, number: string) => {
         const { place } = this.#all.get(`muninn-${number}`) ?? assert.fail(address);

@@ -20,6 +20,8 @@ export interface MuninnOptions {
   readonly flags?: readonly string[];
   readonly environment?: Readonly<Record<string, string>>;
   readonly port?: number;
+  /** Sent with each request, for a server with credentials. */
+  readonly token?: string | undefined;
   /** Where it listens and is spoken to; 127.0.0.1 if not given. */
   readonly host?: string;
   /** Words before the command: `ip netns exec name`. */
@@ -51,6 +53,7 @@ export class Muninn implements AsyncDisposable {
   readonly program: Program;
   readonly #agent: Agent;
   readonly #timeoutMs: number;
+  #token: string | undefined;
 
   private constructor(program: Program, host: string, port: number, timeoutMs: number) {
     this.#agent = new Agent({ connections: 16, headersTimeout: timeoutMs, bodyTimeout: timeoutMs });
@@ -79,7 +82,9 @@ export class Muninn implements AsyncDisposable {
       ],
       ...(options.environment !== undefined && { environment: options.environment }),
     });
-    return new Muninn(program, host, port, options.timeoutMs ?? TIMEOUT_MS);
+    const muninn = new Muninn(program, host, port, options.timeoutMs ?? TIMEOUT_MS);
+    muninn.#token = options.token;
+    return muninn;
   }
 
   /** Starts it and waits until it says that it is ready. */
@@ -111,6 +116,7 @@ export class Muninn implements AsyncDisposable {
       method: options.method ?? "GET",
       headers: {
         ...(options.tenant !== undefined && { "x-scope-orgid": options.tenant }),
+        ...(this.#token !== undefined && { authorization: `Bearer ${this.#token}` }),
         ...options.headers,
       },
       body: options.body ?? null,

@@ -66,7 +66,7 @@ rollout:
     limits:
       memory: 512Mi
 
-# The RPC secret and the gossip key.
+# The RPC secret and the gossip key, which encrypt the traffic between members.
 memberSecrets:
   # auto: generate them at installation. false: run without, unless `config` has cluster.secret.
   generate: auto
@@ -85,7 +85,7 @@ auth:
 
 tls:
   http: false
-  # Mutual TLS between members.
+  # Certificates between members, in place of the key that memberSecrets gives.
   rpc: false
   # With tls.crt, tls.key and ca.crt. Empty: a generated certificate, valid for ten years.
   existingSecret: ""

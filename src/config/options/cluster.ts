@@ -12,7 +12,7 @@ export const clusterOptions = {
     scope: "cluster",
     basic: true,
     check: secretProblem,
-    doc: "Secret that protects gossip and RPC, required if their ports listen on other than loopback: up to 4 comma-separated entries of 16 or more characters. The first is sent and all are accepted. The entry `none` means no secret, or `memberlist.encryption_keys` and `server.rpc_secret` where those are set.",
+    doc: "Secret that encrypts and authenticates gossip and RPC, required if their ports listen on other than loopback: up to 4 comma-separated entries of 16 or more characters. The first is used and all are accepted. The entry `none` means no secret, or `memberlist.encryption_keys` and `server.rpc_secret` where those are set.",
   }),
   secretFile: path({
     yaml: "cluster.secret_file",

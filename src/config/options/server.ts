@@ -127,7 +127,7 @@ export const serverOptions = {
     yaml: "server.rpc_secret",
     default: "",
     scope: "cluster",
-    doc: "Shared secret that authenticates RPCs between members; calls without it are rejected. It is sent in clear text unless TLS is on. Empty: no secret is required.",
+    doc: "Shared secret that authenticates RPCs between members and, together with `memberlist.encryption_keys`, encrypts them. Calls without it are rejected. Empty: no secret is required.",
   }),
   rpcTls: {
     certFile: path({
@@ -135,7 +135,7 @@ export const serverOptions = {
       flag: "server.rpc-tls-cert-path",
       default: "",
       aliases: ["server.grpc_tls_config.cert_file"],
-      doc: "PEM file with the certificate of the RPC port. Empty: no TLS.",
+      doc: "PEM file with the certificate of the RPC port. Empty: TLS with a key from `cluster.secret` or `server.rpc_secret`, if there is one.",
     }),
     keyFile: path({
       yaml: "server.rpc_tls_config.key_file",
