@@ -67,7 +67,12 @@ test("the public port knows nothing of RPC, the RPC port nothing else; strangers
     const { status } = await askRpc(ingester, path, { ...known, "x-muninn-cluster": "e2e" }, psk);
     assert.equal(status, 404, `${path} on the RPC port, with the secret`);
   }
-  const foreign = await askRpc(ingester, "/rpc/v1/health", { ...known, "x-muninn-cluster": "x" }, psk);
+  const foreign = await askRpc(
+    ingester,
+    "/rpc/v1/health",
+    { ...known, "x-muninn-cluster": "x" },
+    psk,
+  );
   assert.equal(foreign.status, 421, `another label: ${foreign.text}`);
 
   await stranger.stop();
@@ -183,15 +188,20 @@ async function askRpc(
   psk?: Buffer,
 ): Promise<{ status: number; text: string }> {
   const pskCallback = () => {
-    return psk ? { psk, identity: createHash("sha256").update(psk).digest("hex").slice(0, 16) } : null;
+    return psk
+      ? { psk, identity: createHash("sha256").update(psk).digest("hex").slice(0, 16) }
+      : null;
   };
   const tls = { pskCallback, ciphers: "TLS_AES_128_GCM_SHA256" };
-  const { statusCode, body } = await request(`${psk ? "https" : "http"}://${host}:${rpcPort}${path}`, {
-    dispatcher: new Agent({ connect: tls, allowH2: false, pipelining: 0 }),
-    method: path.endsWith("push") ? "POST" : "GET",
-    headers: { "x-scope-orgid": TENANT, ...headers },
-    body: path.endsWith("push") ? encodeBody([]) : null,
-  });
+  const { statusCode, body } = await request(
+    `${psk ? "https" : "http"}://${host}:${rpcPort}${path}`,
+    {
+      dispatcher: new Agent({ connect: tls, allowH2: false, pipelining: 0 }),
+      method: path.endsWith("push") ? "POST" : "GET",
+      headers: { "x-scope-orgid": TENANT, ...headers },
+      body: path.endsWith("push") ? encodeBody([]) : null,
+    },
+  );
   return { status: statusCode, text: await body.text() };
 }
 

@@ -130,7 +130,10 @@ class Load {
 }
 
 /** Every role of the release, on the bucket that it once wrote. */
-async function startCluster(folder: string, proxies: ReadonlyMap<string, RecordingProxy>): Promise<Cluster> {
+async function startCluster(
+  folder: string,
+  proxies: ReadonlyMap<string, RecordingProxy>,
+): Promise<Cluster> {
   const fixture = join(import.meta.dirname, `upgrade/${PREVIOUS.commit}.tar.gz`);
   execFileSync("tar", ["-xzf", fixture, "-C", folder]);
   const bucket = join(folder, "blocks");
@@ -209,9 +212,12 @@ test("a cluster under load is upgraded and rolled back, and no write or query fa
 
   for (const node of inOrder(cluster)) await load.replace(node, undefined);
   assert.ok(overheard().includes(TOKEN));
-  const withToken = fetch(`http://127.0.0.1:${cluster.node("ingester-2").place.rpcPort}/rpc/v1/health`, {
-    headers: { authorization: `Bearer ${TOKEN}`, "x-muninn-cluster": "e2e" },
-  });
+  const withToken = fetch(
+    `http://127.0.0.1:${cluster.node("ingester-2").place.rpcPort}/rpc/v1/health`,
+    {
+      headers: { authorization: `Bearer ${TOKEN}`, "x-muninn-cluster": "e2e" },
+    },
+  );
   await assertNoWarnings(cluster, "upgraded");
   await cluster.node("ingester-1").muninn.flush();
   await compacted(cluster.node("compactor-1").muninn);

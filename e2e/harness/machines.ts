@@ -128,7 +128,8 @@ export class Machines {
     const folder = stack.use(await temporaryFolder("machines"));
     const port = await freePort();
     const [generate] = blocksOf("start/cluster.md", "Three machines");
-    const own = "muninn tool credential --file=credentials.yaml --name=test --tenants='*' --scopes=admin,read,write > test.token";
+    const own =
+      "muninn tool credential --file=credentials.yaml --name=test --tenants='*' --scopes=admin,read,write > test.token";
     await runBlock(`${generate}${own}`, { directory: folder.path });
     const machines = new Machines(folder.path, `http://127.0.0.1:${port}`);
     stack.defer(async () => {

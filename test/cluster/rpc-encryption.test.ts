@@ -60,7 +60,11 @@ for (const [name, [ofIngester, ofCaller]] of Object.entries(CLUSTERS)) {
     const ingester = member("10.0.0.1", ["ingester"], optionsOf(ofIngester, [], { ring }));
     await during(clock, ingester.app.start());
     proxy.targetPort = must(ingester.app.parts.rpc?.address, "it listens").port;
-    const caller = member("10.0.0.2", ["distributor", "querier"], optionsOf(ofCaller, ["10.0.0.1"]));
+    const caller = member(
+      "10.0.0.2",
+      ["distributor", "querier"],
+      optionsOf(ofCaller, ["10.0.0.1"]),
+    );
     await during(clock, caller.app.start());
     await until(clock, () => caller.app.readiness().isReady);
 
@@ -128,8 +132,14 @@ test("the key follows from nothing that release 0.5.0 sent in clear text", () =>
   const keyOf = (settings: Settings): string =>
     Buffer.from(rpcKeys(configOf(settings)).own ?? []).toString("hex");
   // Members of two releases must derive the same.
-  assert.equal(keyOf({ secret: [OLD] }), "72cdf5880461c0bb6b02998364626df7b83883f0a6dd7a6277ba5831b0d06b54");
-  assert.equal(keyOf({ rpcSecret: "r", keys: [KEY] }), "bc8b6afc2f75d938cae2518ce2eb3049eee491848ed3ea58945de6f73a80e968");
+  assert.equal(
+    keyOf({ secret: [OLD] }),
+    "72cdf5880461c0bb6b02998364626df7b83883f0a6dd7a6277ba5831b0d06b54",
+  );
+  assert.equal(
+    keyOf({ rpcSecret: "r", keys: [KEY] }),
+    "bc8b6afc2f75d938cae2518ce2eb3049eee491848ed3ea58945de6f73a80e968",
+  );
   assert.notEqual(keyOf({ rpcSecret: "r", keys: [KEY] }), keyOf({ rpcSecret: "r" }));
   assert.equal(keyOf({ secret: ["none", NEW] }), "");
 });

@@ -16,7 +16,7 @@ export const ingesterClientOptions = {
   tlsEnabled: bool({
     ...client("tls_enabled"),
     default: false,
-    doc: "Call ingesters over TLS.",
+    doc: "Call members over TLS with certificates, in place of the key from the secret.",
   }),
   tlsCaFile: path({
     ...client("tls_ca_path"),

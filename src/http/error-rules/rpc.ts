@@ -32,7 +32,7 @@ export const RPC_ERROR_RULES: Readonly<Record<string, ErrorRule>> = {
   "rpc-unauthorized": rule(
     401,
     "internal",
-    "A caller on the RPC port is a browser, or did not send the secret of `-cluster.secret` or `-server.rpc-secret`, which must be the same on all members.",
+    "A caller on the RPC port is a browser, or did not encrypt its call with the secret of `-cluster.secret` or `-server.rpc-secret`, which must be the same on all members.",
   ),
   "rpc-wrong-cluster": rule(
     421,

@@ -1,12 +1,10 @@
 /** Opens a connection to a member that is encrypted with the cluster's key (docs/internals/rpc.md#encryption). */
-import { once } from "node:events";
-import { connect, type Socket } from "node:net";
 import type { Clock } from "../../base/clock.ts";
+import { openTcp } from "../../sys/open-tcp.ts";
 import { pskHandshake } from "../../sys/psk-tls.ts";
 import type { RpcClientOptions } from "./options.ts";
+import type { Socket } from "./outbox.ts";
 import { handshakeFailure, isClearTextReply, type Peer, unreachable } from "./peer-error.ts";
-
-const TCP_KEEP_ALIVE_MS = 60_000;
 
 export type DialOptions = Pick<
   RpcClientOptions,
@@ -62,23 +60,3 @@ export async function dial(
 export const CONNECT_TIMEOUT = Object.assign(new Error("connection timed out"), {
   code: "UND_ERR_CONNECT_TIMEOUT",
 });
-
-async function openTcp(address: string, signal: AbortSignal): Promise<Socket> {
-  signal.throwIfAborted();
-  const { hostname, port } = new URL(`http://${address}`);
-  const socket = connect({
-    host: hostname.replace(/^\[(.*)\]$/, "$1"),
-    port: Number(port || 80),
-    noDelay: true,
-    keepAlive: true,
-    keepAliveInitialDelay: TCP_KEEP_ALIVE_MS,
-  });
-  socket.on("error", () => undefined);
-  try {
-    await once(socket, "connect", { signal });
-    return socket;
-  } catch (error) {
-    socket.destroy();
-    throw error;
-  }
-}

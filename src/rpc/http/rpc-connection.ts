@@ -158,7 +158,11 @@ export class RpcConnection {
   }
 }
 
-function openPool(peer: Peer, options: RpcClientOptions, connector: buildConnector.connector | undefined): Pool | OpError {
+function openPool(
+  peer: Peer,
+  options: RpcClientOptions,
+  connector: buildConnector.connector | undefined,
+): Pool | OpError {
   const { tls } = options;
   // Loaded lazily: single-process mode never needs it.
   const { Pool, buildConnector } = require("undici") as typeof import("undici");
@@ -171,15 +175,17 @@ function openPool(peer: Peer, options: RpcClientOptions, connector: buildConnect
       headersTimeout: 0,
       bodyTimeout: 0,
       // Built for each connection, with the certificates of that moment.
-      connect: connector ?? ((target, done) =>
-        buildConnector({
-          timeout: options.connectTimeoutMs,
-          allowH2: false,
-          ...(tls?.ca === undefined ? {} : { ca: tls.ca }),
-          ...(tls?.cert === undefined ? {} : { cert: tls.cert }),
-          ...(tls?.key === undefined ? {} : { key: tls.key }),
-          ...expectedServer(tls?.serverName),
-        })(target, done)),
+      connect:
+        connector ??
+        ((target, done) =>
+          buildConnector({
+            timeout: options.connectTimeoutMs,
+            allowH2: false,
+            ...(tls?.ca === undefined ? {} : { ca: tls.ca }),
+            ...(tls?.cert === undefined ? {} : { cert: tls.cert }),
+            ...(tls?.key === undefined ? {} : { key: tls.key }),
+            ...expectedServer(tls?.serverName),
+          })(target, done)),
     });
   } catch (error) {
     return unreachable(peer, error);

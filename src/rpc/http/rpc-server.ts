@@ -188,7 +188,9 @@ export class RpcServer {
     });
     server.on("upgrade", (request: IncomingMessage, socket: Duplex, head: Buffer) => {
       socket.on("error", () => undefined);
-      this.#admission.whenDecidable(request, () => this.#onUpgrade(request, socket as Socket, head));
+      this.#admission.whenDecidable(request, () =>
+        this.#onUpgrade(request, socket as Socket, head),
+      );
     });
     server.on("connection", (socket: Socket) => {
       this.#sockets.add(socket);
