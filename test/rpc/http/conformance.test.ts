@@ -291,3 +291,12 @@ conformance("over HTTP", async (ingester) => {
     [Symbol.asyncDispose]: () => fixture[Symbol.asyncDispose](),
   };
 });
+
+conformance("over TLS with a pre-shared key", async (ingester) => {
+  const [secret, key] = ["the token", Buffer.alloc(32, 1)];
+  const fixture = await RpcFixture.open(ingester, { secret, keys: [key] });
+  return {
+    client: fixture.client({ secret, key }),
+    [Symbol.asyncDispose]: () => fixture[Symbol.asyncDispose](),
+  };
+});
