@@ -1,6 +1,8 @@
 /** Federated tenant names (`a|b`) and their limits. */
 
 import { maxOf, minOf } from "../base/arrays.ts";
+import type { Federation } from "../model/limits/federated.ts";
+import { queryLimits } from "../model/limits/query-limits.ts";
 import type { Limits, LimitsSource, QueryLimits } from "../model/limits.ts";
 import { replicaLabelOf } from "../model/replica-labels.ts";
 import { enabledExperiments } from "./experiments.ts";
@@ -20,20 +22,6 @@ export function isFederated(name: string): boolean {
   return name.includes(SEPARATOR);
 }
 
-/** Limits for which the smallest value other than 0 (unlimited) applies. */
-const SMALLEST = [
-  "maxFetchedSeriesPerQuery",
-  "maxFetchedChunksPerQuery",
-  "maxFetchedChunkBytesPerQuery",
-  "maxFetchedExemplarsPerQuery",
-  "maxEstimatedMemoryConsumptionPerQueryBytes",
-  "maxTotalQueryLengthMs",
-  "maxPartialQueryLengthMs",
-  "maxQueryExpressionSizeBytes",
-  "maxLabelsQueryLengthMs",
-  "maxQueriersPerTenant",
-] as const satisfies readonly (keyof QueryLimits)[];
-
 /** A federated query may do no more than any of its tenants could alone. */
 export function federatedLimits(source: LimitsSource): LimitsSource {
   return {
@@ -47,44 +35,60 @@ export function federatedLimits(source: LimitsSource): LimitsSource {
   };
 }
 
+const QUERY_LIMITS = Object.keys(queryLimits) as (keyof QueryLimits)[];
+
 function combined(tenants: readonly string[], source: LimitsSource): Limits {
   const all = tenants.map((tenant) => source.forTenant(tenant));
-  const replicaLabels = common(all.map((limits) => limits.queryReplicaLabels));
-  const ownReplicaLabels = tenants.flatMap((tenant) =>
-    source
-      .forTenant(tenant)
-      .queryReplicaLabels.filter((name) => !replicaLabels.includes(name))
+  const entries = QUERY_LIMITS.map((key) => [key, combinedValue(key, tenants, all)]);
+  return {
+    ...all[0],
+    ...Object.fromEntries(entries),
+    // This is the only other limit that is read for a query as a whole: late samples invalidate cached results.
+    outOfOrderTimeWindowMs: maxOf(all.map((limits) => limits.outOfOrderTimeWindowMs)),
+  };
+}
+
+function combinedValue(
+  key: keyof QueryLimits,
+  tenants: readonly string[],
+  all: readonly Limits[],
+): QueryLimits[typeof key] {
+  const values = all.map((limits) => limits[key]);
+  const numbers = values as number[];
+  const rule: Federation = queryLimits[key].federated;
+  switch (rule) {
+    case "smallest":
+      return minOf(numbers);
+    case "smallest-limit":
+      return numbers.some(Boolean) ? minOf(numbers.filter(Boolean)) : 0;
+    case "cache-ttl":
+      return new Set(all.map((one) => one.maxQueryLookbackMs)).size === 1 ? minOf(numbers) : 0;
+    case "largest":
+      return maxOf(numbers);
+    case "largest-or-zero":
+      return numbers.includes(0) ? 0 : maxOf(numbers);
+    case "all":
+      return values.every(Boolean);
+    case "union":
+      return values.flat() as QueryLimits[typeof key];
+    case "agreed":
+      return (new Set(values).size === 1 ? values[0] : undefined) ?? queryLimits[key].default;
+    case "experiments":
+      // The list of functions also names the range selectors.
+      return key === "enabledPromqlExperimentalFunctions" ? allowedFunctions(all) : [];
+    case "replica-labels":
+      return replicaLabels(tenants, values as string[][]);
+  }
+}
+
+function replicaLabels(tenants: readonly string[], lists: readonly string[][]): readonly string[] {
+  const shared = common(lists);
+  const own = tenants.flatMap((tenant, at) =>
+    (lists[at] ?? [])
+      .filter((name) => !shared.includes(name))
       .map((name) => replicaLabelOf(tenant, name)),
   );
-  const [first] = all as [Limits, ...Limits[]];
-  const smallest = (values: readonly number[]): number => {
-    const limited = values.filter((value) => value > 0);
-    return limited.length === 0 ? 0 : minOf(limited);
-  };
-  const lookbacks = all.map((limits) => limits.maxQueryLookbackMs);
-  // With different lookback limits, results change as time passes and cannot be cached.
-  const isSteady = new Set(lookbacks).size === 1;
-  const ttlMs = (ttlOf: (limits: Limits) => number): number =>
-    isSteady ? minOf(all.map(ttlOf)) : 0;
-  const resolutions = new Set(all.map((limits) => limits.queryMaxSourceResolution));
-  return {
-    ...first,
-    ...Object.fromEntries(SMALLEST.map((key) => [key, smallest(all.map((one) => one[key]))])),
-    // FederatedQueryable enforces each tenant's own.
-    maxQueryLookbackMs: lookbacks.includes(0) ? 0 : maxOf(lookbacks),
-    maxCacheFreshnessMs: maxOf(all.map((limits) => limits.maxCacheFreshnessMs)),
-    outOfOrderTimeWindowMs: maxOf(all.map((limits) => limits.outOfOrderTimeWindowMs)),
-    resultsCacheTtlMs: ttlMs((limits) => limits.resultsCacheTtlMs),
-    resultsCacheTtlForLabelsQueryMs: ttlMs((limits) => limits.resultsCacheTtlForLabelsQueryMs),
-    blockedQueries: all.flatMap((limits) => limits.blockedQueries),
-    alignQueriesWithStep: all.every((limits) => limits.alignQueriesWithStep),
-    queryPartialResponse: all.every((limits) => limits.queryPartialResponse),
-    queryMaxSourceResolution: resolutions.size === 1 ? first.queryMaxSourceResolution : "auto",
-    queryReplicaLabels: replicaLabels.concat(ownReplicaLabels),
-    enabledPromqlExperimentalFunctions: allowedFunctions(all),
-    // They are among those above.
-    enabledPromqlExtendedRangeSelectors: [],
-  };
+  return shared.concat(own);
 }
 
 function allowedFunctions(all: readonly Limits[]): readonly string[] {

@@ -5,7 +5,8 @@ import { test } from "node:test";
 import * as fc from "fast-check";
 import { defaultConfig } from "../../src/config/defaults.ts";
 import { compareLabels, type Labels } from "../../src/model/labels.ts";
-import type { Limits } from "../../src/model/limits.ts";
+import { queryLimits } from "../../src/model/limits/query-limits.ts";
+import type { Limits, QueryLimits } from "../../src/model/limits.ts";
 import { FederatedQueryable } from "../../src/querier/sources/federation.ts";
 import { enabledExperiments } from "../../src/query/experiments.ts";
 import { federatedLimits } from "../../src/query/tenants.ts";
@@ -205,6 +206,54 @@ test("no tenant may do more than it could alone, and each keeps its own reach in
   const federated = new FederatedQueryable({ source: queryable, limits: source, clock });
   const asked = { matcherSets: [], minTimeMs: 0, maxTimeMs: clock.nowMs() - 5000, limit: 0 };
   assert.deepEqual(await federated.labelValues("a|c", "n", asked), ["c"]);
+});
+
+test("a federated query has the smaller parallelism and sharding of its tenants", () => {
+  const defaults = defaultConfig().limits;
+  const loose = {
+    maxQueryParallelism: 100,
+    queryShardingTotalShards: 64,
+    queryShardingMaxShardedQueries: 0,
+    queryShardingMaxRegexpSizeBytes: 0,
+    cacheUnalignedRequests: true,
+    resultsCacheTtlForOutOfOrderTimeWindowMs: 1000,
+    splitInstantQueriesByIntervalMs: 1000,
+  };
+  const strict = {
+    maxQueryParallelism: 1,
+    queryShardingTotalShards: 0,
+    queryShardingMaxShardedQueries: 4,
+    queryShardingMaxRegexpSizeBytes: 10,
+    cacheUnalignedRequests: false,
+    resultsCacheTtlForOutOfOrderTimeWindowMs: 0,
+    splitInstantQueriesByIntervalMs: 0,
+  };
+  const forTenant = (name: string): Limits => ({ ...defaults, ...(name === "a" ? loose : strict) });
+  for (const name of ["a|b", "b|a"])
+    assert.partialDeepStrictEqual(
+      federatedLimits({ forTenant, version: 1 }).forTenant(name),
+      strict,
+    );
+});
+
+test("no query limit depends on the order of the tenants, or changes if they agree", () => {
+  const defaults = defaultConfig().limits;
+  for (const key of Object.keys(queryLimits) as (keyof QueryLimits)[]) {
+    const value = defaults[key];
+    const other =
+      typeof value === "number"
+        ? value + 1
+        : typeof value === "boolean"
+          ? !value
+          : typeof value === "string"
+            ? "1h"
+            : ["smoothed"];
+    const forTenant = (name: string): Limits =>
+      name === "b" ? { ...defaults, [key]: other } : defaults;
+    const limits = federatedLimits({ forTenant, version: 1 });
+    assert.deepEqual(limits.forTenant("a|b"), limits.forTenant("b|a"), key);
+    assert.deepEqual(limits.forTenant("a|c")[key], value, key);
+  }
 });
 
 function withTenant(labels: Labels, tenant: string): Labels {

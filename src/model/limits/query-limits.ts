@@ -1,57 +1,64 @@
 /** What one tenant's queries may cost, and how they are run. */
-import {
-  bool,
-  choice,
-  duration,
-  float,
-  int,
-  list,
-  size,
-  structure,
-} from "../../base/options/option.ts";
+import * as option from "../../base/options/option.ts";
 import { blockedQueries, printBlockedQueries } from "./blocked-queries.ts";
+import { type Federated, withFederation } from "./federated.ts";
+
+const bool = withFederation(option.bool);
+const duration = withFederation(option.duration);
+const float = withFederation(option.float);
+const int = withFederation(option.int);
+const list = withFederation(option.list);
+const size = withFederation(option.size);
 
 export const queryLimits = {
   maxFetchedChunksPerQuery: int({
     yaml: "limits.max_fetched_chunks_per_query",
     flag: "querier.max-fetched-chunks-per-query",
     default: 0,
+    federated: "smallest-limit",
     doc: "Maximum chunks fetched per query. 0 means no limit.",
   }),
   maxFetchedExemplarsPerQuery: int({
     yaml: "limits.max_fetched_exemplars_per_query",
     flag: "querier.max-fetched-exemplars-per-query",
     default: 100_000,
+    federated: "smallest-limit",
     doc: "Maximum exemplars that `query_exemplars` returns; a query that selects more fails. 0 means no limit.",
   }),
   maxEstimatedFetchedChunksPerQueryMultiplier: float({
     yaml: "limits.max_estimated_fetched_chunks_per_query_multiplier",
     flag: "querier.max-estimated-fetched-chunks-per-query-multiplier",
     default: 0,
+    federated: "smallest-limit",
     doc: "Maximum chunks per query as estimated from the index, as a multiple of `max_fetched_chunks_per_query`; a query above it is rejected before anything is read. 0, in either option, means no limit.",
   }),
   maxFetchedSeriesPerQuery: int({
     yaml: "limits.max_fetched_series_per_query",
     flag: "querier.max-fetched-series-per-query",
     default: 0,
+    federated: "smallest-limit",
     doc: "Maximum series fetched per query. 0 means no limit.",
   }),
   maxFetchedChunkBytesPerQuery: size({
     yaml: "limits.max_fetched_chunk_bytes_per_query",
     flag: "querier.max-fetched-chunk-bytes-per-query",
     default: "2GiB",
+    federated: "smallest-limit",
     doc: "Maximum chunk bytes fetched per query. 0 means no limit.",
   }),
   maxEstimatedMemoryConsumptionPerQueryBytes: size({
     yaml: "limits.max_estimated_memory_consumption_per_query",
     flag: "querier.max-estimated-memory-consumption-per-query",
     default: "0",
+    federated: "smallest-limit",
     doc: "Maximum estimated memory, in bytes, for the chunks and samples of a query during evaluation. 0 means as much as the process allows one query.",
   }),
   maxQueryLookbackMs: duration({
     yaml: "limits.max_query_lookback",
     flag: "querier.max-query-lookback",
     default: "0",
+    // FederatedQueryable also enforces each tenant's own.
+    federated: "largest-or-zero",
     doc: "Queries do not see samples older than this. 0 means no limit.",
   }),
   maxPartialQueryLengthMs: duration({
@@ -59,12 +66,14 @@ export const queryLimits = {
     flag: "querier.max-partial-query-length",
     aliases: ["limits.max_query_length"],
     default: "0",
+    federated: "smallest-limit",
     doc: "Maximum time range of a split query, or of a query that is not split. 0 means no limit.",
   }),
   maxTotalQueryLengthMs: duration({
     yaml: "limits.max_total_query_length",
     flag: "query-frontend.max-total-query-length",
     default: "0",
+    federated: "smallest-limit",
     doc: "Maximum time range of a query. 0 means no limit.",
   }),
   maxQueryParallelism: int({
@@ -72,48 +81,56 @@ export const queryLimits = {
     flag: "querier.max-query-parallelism",
     default: 14,
     min: 1,
+    federated: "smallest",
     doc: "Maximum number of split queries of one query that run concurrently.",
   }),
   maxLabelsQueryLengthMs: duration({
     yaml: "limits.max_labels_query_length",
     flag: "store.max-labels-query-length",
     default: "0",
+    federated: "smallest-limit",
     doc: "Maximum time range of a labels or series request; a longer range is clamped to its most recent part. 0 means no limit.",
   }),
   maxCacheFreshnessMs: duration({
     yaml: "limits.max_cache_freshness",
     flag: "query-frontend.max-cache-freshness",
     default: "10m",
+    federated: "largest",
     doc: "Results more recent than this are not cached, since samples may still arrive. Ingesters track older samples that arrive late, which invalidate cached results.",
   }),
   maxQueriersPerTenant: int({
     yaml: "limits.max_queriers_per_tenant",
     flag: "query-frontend.max-queriers-per-tenant",
     default: 0,
+    federated: "smallest-limit",
     doc: "Number of queriers that serve the tenant (shuffle sharding). 0 means all.",
   }),
   queryShardingTotalShards: int({
     yaml: "limits.query_sharding_total_shards",
     flag: "query-frontend.query-sharding-total-shards",
     default: 16,
+    federated: "smallest",
     doc: "Maximum shards per aggregation, rounded down to a power of two, up to 256. 0 disables query sharding.",
   }),
   queryShardingMaxShardedQueries: int({
     yaml: "limits.query_sharding_max_sharded_queries",
     flag: "query-frontend.query-sharding-max-sharded-queries",
     default: 128,
+    federated: "smallest-limit",
     doc: "Maximum shards per query, across all its split queries. 0 means no limit.",
   }),
   queryShardingMaxRegexpSizeBytes: int({
     yaml: "limits.query_sharding_max_regexp_size_bytes",
     flag: "query-frontend.query-sharding-max-regexp-size-bytes",
     default: 4096,
+    federated: "smallest-limit",
     doc: "Queries with a longer regular expression are not sharded: every shard would repeat the index lookup. 0 means no limit.",
   }),
   splitInstantQueriesByIntervalMs: duration({
     yaml: "limits.split_instant_queries_by_interval",
     flag: "query-frontend.split-instant-queries-by-interval",
     default: "0",
+    federated: "largest-or-zero",
     doc: "Long ranges of instant queries (`sum_over_time(m[30d])`) are split into intervals of about this length, which are read concurrently. 0 disables it.",
   }),
   queryIngestersWithinMs: duration({
@@ -121,30 +138,35 @@ export const queryLimits = {
     flag: "querier.query-ingesters-within",
     aliases: ["querier.query_ingesters_within"],
     default: "13h",
+    federated: "largest",
     doc: "How long queries still read ingesters that left the tenant's shard, and account for lost replicas. `blocks_storage.tsdb.retention_period` applies if it is longer. Unlike in Mimir, it does not keep queries of older data from reading ingesters.",
   }),
   resultsCacheTtlMs: duration({
     yaml: "limits.results_cache_ttl",
     flag: "query-frontend.results-cache-ttl",
     default: "7d",
+    federated: "cache-ttl",
     doc: "TTL of range query results in the results cache. 0 disables caching.",
   }),
   resultsCacheTtlForOutOfOrderTimeWindowMs: duration({
     yaml: "limits.results_cache_ttl_for_out_of_order_time_window",
     flag: "query-frontend.results-cache-ttl-for-out-of-order-time-window",
     default: "10m",
+    federated: "smallest",
     doc: "TTL of cached steps that read the last 30 minutes of the out-of-order window when they were evaluated. 0 disables caching them. Late samples of any age invalidate results immediately in any case.",
   }),
   resultsCacheTtlForCardinalityQueryMs: duration({
     yaml: "limits.results_cache_ttl_for_cardinality_query",
     flag: "query-frontend.results-cache-ttl-for-cardinality-query",
     default: "0",
+    federated: "smallest",
     doc: "TTL of cached cardinality API responses. 0 disables caching, so that removed series show immediately.",
   }),
   resultsCacheTtlForLabelsQueryMs: duration({
     yaml: "limits.results_cache_ttl_for_labels_query",
     flag: "query-frontend.results-cache-ttl-for-labels-query",
     default: "1d",
+    federated: "cache-ttl",
     doc: "TTL of cached label names, label values and series for days before today. 0 disables caching. (Mimir's default is 0, because its cached responses can miss late samples. Here entries are validated, and today is always queried.)",
   }),
   resultsCacheTtlForErrorsMs: duration({
@@ -153,6 +175,7 @@ export const queryLimits = {
     default: "5m",
     noEffect:
       "errors are not cached, since a query over a limit fails early, and may succeed as soon as samples or limits change",
+    federated: "smallest",
     doc: "How long errors stay cached.",
   }),
   cacheUnalignedRequests: bool({
@@ -160,6 +183,7 @@ export const queryLimits = {
     flag: "query-frontend.cache-unaligned-requests",
     aliases: ["frontend.cache_unaligned_requests"],
     default: false,
+    federated: "all",
     doc: "Cache queries whose start is not a multiple of the step.",
   }),
   alignQueriesWithStep: bool({
@@ -167,72 +191,88 @@ export const queryLimits = {
     flag: "query-frontend.align-queries-with-step",
     default: false,
     aliases: ["query_frontend.align_queries_with_step", "frontend.align_queries_with_step"],
+    federated: "all",
     doc: "Move start and end of a range query back to multiples of its step.",
   }),
   maxQueryExpressionSizeBytes: size({
     yaml: "limits.max_query_expression_size_bytes",
     flag: "query-frontend.max-query-expression-size-bytes",
     default: "256KiB",
+    federated: "smallest-limit",
     doc: "Maximum size of a query expression in bytes. 0 means no limit.",
   }),
-  blockedQueries: structure("list of blocked queries", blockedQueries, {
-    yaml: "limits.blocked_queries",
-    default: [],
-    print: printBlockedQueries,
-    doc: "Queries to block: `{pattern: text, regex: true | false, reason: text}`. A `time_range_longer_than` or `step_size_shorter_than` in it (a duration) applies to range queries only, and needs no pattern.",
-  }),
+  blockedQueries: {
+    ...option.structure("list of blocked queries", blockedQueries, {
+      yaml: "limits.blocked_queries",
+      default: [],
+      print: printBlockedQueries,
+      doc: "Queries to block: `{pattern: text, regex: true | false, reason: text}`. A `time_range_longer_than` or `step_size_shorter_than` in it (a duration) applies to range queries only, and needs no pattern.",
+    }),
+    federated: "union",
+  },
   enabledPromqlExperimentalFunctions: list({
     yaml: "limits.enabled_promql_experimental_functions",
     flag: "query-frontend.enabled-promql-experimental-functions",
     default: [],
+    federated: "experiments",
     doc: "Experimental PromQL functions, aggregations and modifiers (`anchored`, `smoothed`, `fill`) that may be used, or `all`; see [promql.md](../query/promql.md#experimental-features).",
   }),
   enabledPromqlExtendedRangeSelectors: list({
     yaml: "limits.enabled_promql_extended_range_selectors",
     flag: "query-frontend.enabled-promql-extended-range-selectors",
     default: [],
+    federated: "experiments",
     doc: "`anchored`, `smoothed`, or `all` for both. The same as listing them in `enabled_promql_experimental_functions`.",
   }),
   queryReplicaLabels: list({
     yaml: "limits.query_replica_labels",
     flag: "querier.replica-labels",
     default: [],
+    federated: "replica-labels",
     doc: "Labels that distinguish the replicas of a Prometheus HA pair. Series that differ only in these are deduplicated into one, from whichever replica has the samples. A request's `replicaLabels[]` takes precedence, and `dedup=false` turns it off.",
   }),
   queryPartialResponse: bool({
     yaml: "limits.query_partial_response",
     flag: "querier.partial-response",
     default: false,
+    federated: "all",
     doc: "When blocks cannot be read, return partial results and a warning that names the missing time range, instead of an error. A request's `partial_response` takes precedence.",
   }),
-  queryMaxSourceResolution: choice(["auto", "0s", "5m", "1h"], {
-    yaml: "limits.query_max_source_resolution",
-    flag: "querier.max-source-resolution",
-    default: "auto",
-    doc: "The coarsest downsampled resolution that a query may use. `auto` and `0s`: exact results, wherever the samples are still stored. A request's `max_source_resolution` takes precedence.",
-  }),
+  queryMaxSourceResolution: {
+    ...option.choice(["auto", "0s", "5m", "1h"], {
+      yaml: "limits.query_max_source_resolution",
+      flag: "querier.max-source-resolution",
+      default: "auto",
+      doc: "The coarsest downsampled resolution that a query may use. `auto` and `0s`: exact results, wherever the samples are still stored. A request's `max_source_resolution` takes precedence.",
+    }),
+    federated: "agreed",
+  },
   cardinalityAnalysisEnabled: bool({
     yaml: "limits.cardinality_analysis_enabled",
     flag: "querier.cardinality-analysis-enabled",
     default: true,
+    federated: "all",
     doc: "Serve the cardinality API. (Mimir's default is false; here it costs little, and shows tenants only their own data.)",
   }),
   labelNamesAndValuesResultsMaxSizeBytes: size({
     yaml: "limits.label_names_and_values_results_max_size_bytes",
     flag: "querier.label-names-and-values-results-max-size-bytes",
     default: "32MiB",
+    federated: "smallest-limit",
     doc: "Maximum bytes of label values that an ingester returns for a cardinality API request. 0 means no limit. (Mimir's default is 400MiB.)",
   }),
   labelValuesMaxCardinalityLabelNamesPerRequest: int({
     yaml: "limits.label_values_max_cardinality_label_names_per_request",
     flag: "querier.label-values-max-cardinality-label-names-per-request",
     default: 100,
+    federated: "smallest-limit",
     doc: "Maximum label names in one request to the label values cardinality API. 0 means no limit.",
   }),
   activeSeriesResultsMaxSizeBytes: size({
     yaml: "limits.active_series_results_max_size_bytes",
     flag: "querier.active-series-results-max-size-bytes",
     default: "100MiB",
+    federated: "smallest-limit",
     doc: "Maximum size in bytes of an active series API response. 0 means no limit. (Mimir's default is 400MiB.)",
   }),
-};
+} satisfies Record<string, Federated>;
