@@ -1,6 +1,7 @@
 /** Bounded history of query costs: the latest queries, and totals per query text. */
 import { hash } from "node:crypto";
 import { LRUCache } from "lru-cache";
+import { tenantsOf } from "../query/tenants.ts";
 import type { WindowedQuery } from "../query/window.ts";
 import type { QueryCaller } from "../rpc/calls/queries.ts";
 import { shortened } from "./query-caller.ts";
@@ -100,6 +101,14 @@ export class QueryHistory {
     const shape = shapeOf(shapeId(query), entry);
     const known = this.#shapes.get(shape.id);
     this.#shapes.set(shape.id, known === undefined ? shape : sumOf(shape, known));
+  }
+
+  /** Drops every query that read such a tenant, also beside others. */
+  forget(isErased: (tenant: string) => boolean): void {
+    const isOfErased = ({ tenant }: KnownQuery): boolean => tenantsOf(tenant).some(isErased);
+    for (const [key, query] of [...this.#recent.entries()])
+      if (isOfErased(query)) this.#recent.delete(key);
+    for (const { id, last } of this.shapes()) if (isOfErased(last)) this.#shapes.delete(id);
   }
 
   /** Newest first. */

@@ -1,6 +1,7 @@
 /** Counts query cost and rejections in every process, and reads everybody's usage for the page. */
 import { OpError } from "../base/errors.ts";
 import { Serial } from "../base/serial.ts";
+import { listDeletedTenants } from "../blocks/deleted-tenants.ts";
 import { TRAFFIC_CALLS } from "../metering/calls.ts";
 import { readUsage } from "../metering/report.ts";
 import { TrafficMeter, type TrafficStore, trafficStore } from "../metering/traffic-meter.ts";
@@ -26,6 +27,7 @@ export const meteringModule: Module<Parts> = moduleOf<Parts>()(
     const reports = new Serial();
     const page: UsagePageSource = {
       nowMs: () => machine.clock.nowMs(),
+      deletedTenants: (signal) => listDeletedTenants(bucket, signal),
       read: (query, signal) =>
         reports.run(async () => {
           signal.throwIfAborted();

@@ -5,6 +5,7 @@ import { lacksHaTracker } from "../config/warnings.ts";
 import { blocksSources } from "../status/blocks-sources.ts";
 import { clusterQueries } from "../status/cluster-queries.ts";
 import { clusterSources, formKey } from "../status/cluster-sources.ts";
+import { onTenantsErased } from "../status/erased-tenants.ts";
 import { NodeHealth } from "../status/node-health.ts";
 import { QueryMembers } from "../status/query-members.ts";
 import { registerRuntimeInfo } from "../status/runtime-info.ts";
@@ -42,6 +43,7 @@ export const pagesModule = module(
     "ingester?",
     "distributor?",
     "deletions?",
+    "deletedTenants?",
   ],
   (context, parts) => {
     const { config, registry, overview } = context;
@@ -63,6 +65,10 @@ export const pagesModule = module(
     const health = new NodeHealth(context, parts);
     const usage = new TenantUsage(context, parts);
     const queryMembers = new QueryMembers(context, parts, parts.queryOverview);
+    onTenantsErased(parts, (isErased) => {
+      parts.queryOverview?.history.forget(isErased);
+      health.forgetRejections(isErased);
+    });
     const hasExplore = parts.queryOverview !== undefined;
     const isCluster = !cluster.isSingleProcess;
     http.routes((app) => registerRuntimeInfo(app, context, limits));

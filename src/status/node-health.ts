@@ -101,6 +101,10 @@ export class NodeHealth implements HealthSource {
     await this.#pool.close();
   }
 
+  forgetRejections(isErased: (tenant: string) => boolean): void {
+    this.#traffic.rejections.forget(isErased);
+  }
+
   readonly nowMs: HealthSource["nowMs"] = () => this.#context.machine.clock.nowMs();
 
   readonly rejections: HealthSource["rejections"] = () => this.#traffic.rejections.recent();

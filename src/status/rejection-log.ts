@@ -55,6 +55,11 @@ export class RejectionLog {
     return [...this.#entries.values()].filter(({ lastMs }) => lastMs > sinceMs);
   }
 
+  forget(isErased: (tenant: string) => boolean): void {
+    for (const [key, { tenant }] of [...this.#entries.entries()])
+      if (isErased(tenant)) this.#entries.delete(key);
+  }
+
   #entryOf(tenant: string, reason: string, nowMs: number): Entry {
     const key = `${tenant} ${reason}`;
     const found = this.#entries.get(key);

@@ -29,6 +29,7 @@ function dayOf(tenant: string, day: string, at: number): UsageDay {
 export function fakeDailyUsage(): UsagePageSource {
   return {
     nowMs: () => Date.parse(TODAY),
+    deletedTenants: async () => new Map(),
     read: async ({ start, end, isWanted }) =>
       daysBetween(start, end).flatMap((day, at) =>
         ["payments-production", "team-a"].filter(isWanted).map((tenant) => dayOf(tenant, day, at)),

@@ -5,7 +5,7 @@ import { endedWith } from "../../http/disconnect.ts";
 import { answerFor } from "../../http/errors.ts";
 import { requestParameters } from "../../http/parameters.ts";
 import { ESCAPED_STAR } from "../../http/tenancy.ts";
-import { daysBetween } from "../../metering/calendar.ts";
+import { dayOf, daysBetween } from "../../metering/calendar.ts";
 import {
   monthsOf,
   type UsageDay,
@@ -23,6 +23,8 @@ import { formatOf, rangeOf } from "./usage-request.ts";
 
 export interface UsagePageSource {
   nowMs(): number;
+  /** Returns the time at which each deleted tenant was last erased. */
+  deletedTenants(signal: AbortSignal): Promise<ReadonlyMap<string, number>>;
   read(query: UsageQuery, signal: AbortSignal): Promise<UsageDay[]>;
 }
 
@@ -31,6 +33,7 @@ interface Report {
   readonly start: string;
   readonly end: string;
   readonly days: readonly UsageDay[];
+  readonly warnings: readonly string[];
 }
 
 /** Of each table. JSON and CSV have all. */
@@ -53,13 +56,18 @@ export function usageHandler(frame: PageFrame, source: UsagePageSource): PageHan
       const range = rangeOf(requestParameters(request), source.nowMs());
       const isWanted =
         tenant === undefined ? visibleTenants(request) : (one: string) => one === tenant;
-      const days = await source.read({ ...range, isWanted }, endedWith(reply).signal);
-      return { tenant, ...range, days };
+      const { signal } = endedWith(reply);
+      const days = await source.read({ ...range, isWanted }, signal);
+      const erased = request.seesAll ? new Map() : await source.deletedTenants(signal);
+      return { tenant, ...range, ...withoutFormerOwners(days, erased) };
     };
     if (format !== "html") {
-      const { start, end, days } = await read();
+      const { start, end, days, warnings } = await read();
       void reply.header("cache-control", "no-store");
-      if (format === "json") return reply.send({ start, end, months: monthsOf(days), days });
+      if (format === "json") {
+        const months = monthsOf(days);
+        return reply.send({ start, end, months, days, ...(warnings.length > 0 && { warnings }) });
+      }
       return reply
         .type("text/csv; charset=utf-8")
         .header("content-disposition", `attachment; filename="usage-${start}-${end}.csv"`)
@@ -68,7 +76,10 @@ export function usageHandler(frame: PageFrame, source: UsagePageSource): PageHan
     let content: Html;
     try {
       const report = await read();
-      content = html`${heading(request, report)}${view(report)}`;
+      const notices = report.warnings.map(
+        (text) => html`<section class="notice" role="status">${text}</section>`,
+      );
+      content = html`${heading(request, report)}${notices}${view(report)}`;
     } catch (error) {
       if (!(error instanceof OpError)) throw error;
       void reply.code(answerFor(error).status);
@@ -78,6 +89,23 @@ export function usageHandler(frame: PageFrame, source: UsagePageSource): PageHan
     const body = html`<div class="usage">${content}</div>`;
     return sendPage(reply, frame, { title: "Usage", isWide: true, body });
   };
+}
+
+/** A deleted tenant's ID may have a new owner. The day of the deletion is left out too, because its figures may be of both. */
+function withoutFormerOwners(
+  all: readonly UsageDay[],
+  erasedAtMs: ReadonlyMap<string, number>,
+): Pick<Report, "days" | "warnings"> {
+  const warnings = new Set<string>();
+  const days = all.filter(({ tenant, day }) => {
+    const atMs = erasedAtMs.get(tenant);
+    if (atMs === undefined || day > dayOf(atMs)) return true;
+    warnings.add(
+      `The usage of ${tenant} up to ${dayOf(atMs)}, when a tenant with this ID was deleted, is shown only to operators.`,
+    );
+    return false;
+  });
+  return { days, warnings: [...warnings] };
 }
 
 function heading(request: FastifyRequest, { tenant, start, end }: Partial<Report>): Html {
