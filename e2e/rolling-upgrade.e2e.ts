@@ -69,7 +69,7 @@ class Load {
   constructor(cluster: Cluster) {
     this.#cluster = cluster;
     const targets = (): Muninn[] => this.#serving("distributor").map(({ muninn }) => muninn);
-    this.writer = new ClusterWriter({ tenant: TENANT, targets, connections: 2, pauseMs: 50 });
+    this.writer = new ClusterWriter({ tenant: TENANT, targets, connections: 2, pauseMs: 100 });
     this.writer.start();
     this.#reading = this.#read();
   }
@@ -90,11 +90,13 @@ class Load {
     assert.equal(this.writer.refusalText(), "", stage);
     assert.deepEqual(this.#failures, [], stage);
     for (const querier of this.#serving("querier")) {
-      // Only downsampled blocks have this day.
-      await checkWindows(querier.api("team-b"), "team-b", DOWNSAMPLED_ONLY).catch((cause) => {
-        const log = querier.muninn.program.output.slice(-4000);
-        throw new Error(`${stage}, asked ${querier.name}:\n${log}`, { cause });
-      });
+      // Only a lossless copy has this day.
+      await checkWindows(querier.api("team-b"), "team-b", DOWNSAMPLED_ONLY, "lossless").catch(
+        (cause) => {
+          const log = querier.muninn.program.output.slice(-4000);
+          throw new Error(`${stage}, asked ${querier.name}:\n${log}`, { cause });
+        },
+      );
     }
   }
 
@@ -124,7 +126,7 @@ class Load {
       } catch (error) {
         this.#failures.push(`${node.name}: ${String(error)}`);
       }
-      await delay(50);
+      await delay(150);
     }
   }
 }
@@ -232,7 +234,7 @@ test("a cluster under load is upgraded and rolled back, and no write or query fa
   await load[Symbol.asyncDispose]();
   const frontend = cluster.node("query-frontend-1");
   assert.equal(await load.writer.verify(frontend.api(TENANT)), load.writer.acknowledgedSamples);
-  await checkWindows(cluster.api("team-b"), "team-b", BATCHES.rewritten, true);
+  await checkWindows(cluster.api("team-b"), "team-b", BATCHES.rewritten, "lossless");
   await checkRulesContinued(frontend.muninn, alerts, Date.now());
 });
 

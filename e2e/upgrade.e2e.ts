@@ -4,10 +4,12 @@ import { execFileSync } from "node:child_process";
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
+import { runTool } from "./harness/cluster-tool.ts";
 import { compactAtOnce, compacted, listBlocks } from "./harness/compaction.ts";
 import { temporaryFolder } from "./harness/folder.ts";
 import { Muninn } from "./harness/muninn.ts";
-import { check } from "./upgrade/check.ts";
+import { Api } from "./harness/query.ts";
+import { check, checkSamples } from "./upgrade/check.ts";
 import {
   checkExemplarsAndMetadata,
   checkMixed,
@@ -15,7 +17,16 @@ import {
   MIXED_TENANT,
   pushMixed,
 } from "./upgrade/mixed-tenant.ts";
-import { AFTER_UPGRADE, at, commonFlags, KILLED_AT_MS, push, REUSED } from "./upgrade/model.ts";
+import {
+  AFTER_UPGRADE,
+  at,
+  commonFlags,
+  DOWNSAMPLED_ONLY,
+  KILLED_AT_MS,
+  push,
+  REUSED,
+} from "./upgrade/model.ts";
+import { BACKUP_FOLDER, checkFiles, checkUsage } from "./upgrade/records.ts";
 import { ALERTS_FILE, checkRulesContinued, checkRulesKept } from "./upgrade/ruled-tenant.ts";
 
 /** Without the results cache, so that every check reads the data. */
@@ -31,6 +42,8 @@ for (const [fixture, when] of [
   ["a5362bc3", "years later"],
   ["875eef48", "a minute later"],
   ["875eef48", "years later"],
+  ["175eaeaa", "a minute later"],
+  ["175eaeaa", "years later"],
 ]) {
   test(`data of ${fixture}, opened ${when}`, async () => {
     await using folder = await temporaryFolder("upgrade");
@@ -40,10 +53,13 @@ for (const [fixture, when] of [
       "-C",
       folder.path,
     ]);
-    const hasRuler = fixture === "a5362bc3" || fixture === "875eef48";
+    const hasRecords = fixture === "175eaeaa";
+    const hasRuler = hasRecords || fixture === "a5362bc3" || fixture === "875eef48";
     const hasMixed = hasRuler || fixture === "2eccfe18";
+    const stored = hasRecords ? "lossless" : "windows";
     const checkAll = async (muninn: Muninn, stage: string): Promise<void> => {
-      await check(muninn, stage, AFTER_UPGRADE, stage !== "pushed");
+      const copies = hasRecords || stage === "pushed" ? stored : "converted";
+      await check(muninn, stage, copies, AFTER_UPGRADE);
       if (hasMixed) await checkMixed(muninn, stage, [MIXED_AFTER_UPGRADE]);
     };
     const readTokens = async () => JSON.parse(await readFile(join(folder.path, "tokens"), "utf8"));
@@ -57,7 +73,8 @@ for (const [fixture, when] of [
       // No jobs yet, so that the release's own blocks are read.
       const flags = [...inPlace.flags, `-compactor.disabled-tenants=team-a,team-b,${MIXED_TENANT}`];
       await using muninn = await Muninn.start({ ...inPlace, flags });
-      await check(muninn, "opened");
+      await check(muninn, "opened", stored);
+      if (hasRecords && when === "a minute later") await checkUsage(muninn);
       if (fixture !== "06bb0de") {
         const path = `/prometheus/api/v1/query?query={__name__!=""}[30d]&time=${KILLED_AT_MS / 1000}`;
         const { body } = await muninn.request(path, { tenant: REUSED.tenant });
@@ -144,3 +161,28 @@ for (const [fixture, when] of [
     assert.deepEqual(await starts("team-b"), [at(20), at(22), at(23), at(23, 2)]);
   });
 }
+
+test("a final deletion of 175eaeaa stays final, and its backup is restored with a warning", async () => {
+  await using folder = await temporaryFolder("upgrade");
+  execFileSync("tar", [
+    "-xzf",
+    join(import.meta.dirname, "upgrade/175eaeaa.tar.gz"),
+    "-C",
+    folder.path,
+  ]);
+  const undo = ["bucket", "restore", "team-a", `--series-deletion=${checkFiles(folder.path)}`];
+  const refused = await runTool(...undo, `-data-dir=${folder.path}`);
+  assert.match(`${refused.code} ${refused.output}`, /^1 .*final/s);
+
+  await using empty = await temporaryFolder("upgrade-empty");
+  const from = `--from=${join(folder.path, BACKUP_FOLDER)}`;
+  const { code, output } = await runTool("bucket", "copy", from, `-data-dir=${empty.path}`);
+  assert.equal(code, 0, output);
+  await using muninn = await Muninn.start({ dataDirectory: empty.path });
+  const api = new Api(`${muninn.url}/prometheus`, "team-b");
+  await checkSamples(api, "team-b", [DOWNSAMPLED_ONLY], at(1), at(2));
+  const { body } = await muninn.request("/prometheus/api/v1/query?query=load", {
+    tenant: "team-b",
+  });
+  assert.match(String(JSON.parse(body).warnings), /backup/);
+});

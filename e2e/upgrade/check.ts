@@ -21,18 +21,24 @@ const AGGREGATES: Record<string, (values: number[]) => number> = {
   max: (values) => Math.max(...values),
 };
 
+/** The copies of a day: 5 m and 1 h windows; a lossless copy in place of the 5 m one; or, since 0.5.0, only a lossless one. */
+type Copies = "windows" | "converted" | "lossless";
+
 export async function check(
   muninn: Muninn,
   stage: string,
+  copies: Copies,
   added: readonly Batch[] = [],
-  isCompacted = false,
 ): Promise<void> {
   for (const tenant of TENANTS) {
     const api = new Api(`${muninn.url}/prometheus`, tenant);
     try {
-      await checkSamples(api, tenant, [...Object.values(BATCHES), ...added]);
+      await checkSamples(api, tenant, [...Object.values(BATCHES), ...added], at(2), KILLED_AT_MS);
+      if (copies === "lossless") await checkSamples(api, tenant, [DOWNSAMPLED_ONLY], at(1), at(2));
       for (const batch of [DOWNSAMPLED_ONLY, BATCHES.rewritten, BATCHES.compacted]) {
-        await checkWindows(api, tenant, batch, isCompacted && batch !== DOWNSAMPLED_ONLY);
+        // A day is converted only while it has a raw block.
+        const isLeft = copies === "converted" && batch === DOWNSAMPLED_ONLY;
+        await checkWindows(api, tenant, batch, isLeft ? "windows" : copies);
       }
     } catch (cause) {
       throw new Error(`${stage}, tenant ${tenant}\n${muninn.program.output.slice(-3000)}`, {
@@ -42,10 +48,16 @@ export async function check(
   }
 }
 
-async function checkSamples(api: Api, tenant: string, batches: readonly Batch[]): Promise<void> {
+export async function checkSamples(
+  api: Api,
+  tenant: string,
+  batches: readonly Batch[],
+  fromMs: number,
+  toMs: number,
+): Promise<void> {
   const answer = (await api.get("query", {
-    query: `{note!=""}[${KILLED_AT_MS - at(2)}ms]`,
-    time: seconds(KILLED_AT_MS),
+    query: `{note!=""}[${toMs - fromMs}ms]`,
+    time: seconds(toMs),
     max_source_resolution: "0s",
   })) as MatrixResult;
   const result = expectedSeries(tenant, batches).map(({ labels, samples }) => ({
@@ -55,12 +67,11 @@ async function checkSamples(api: Api, tenant: string, batches: readonly Batch[])
   assert.equal(difference(answer, { resultType: "matrix", result }, 0), undefined);
 }
 
-/** `isLossless`: a lossless copy has replaced the 5 m one. */
 export async function checkWindows(
   api: Api,
   tenant: string,
   batch: Batch,
-  isLossless = false,
+  copies: Copies,
 ): Promise<void> {
   const series = expectedSeries(tenant, [batch]);
   for (const [resolution, windowMs] of Object.entries(RESOLUTIONS_MS)) {
@@ -90,7 +101,8 @@ export async function checkWindows(
       assert.equal(found, undefined, `${where}: ${found}`);
       // The pending deletion replaces this day's downsampled blocks, and raw ones may stand in meanwhile.
       if (batch === BATCHES.compacted && tenant === TENANTS[0]) continue;
-      const read = isLossless && resolution === "5m" ? "raw" : resolution;
+      const isRaw = copies === "lossless" || (copies === "converted" && resolution === "5m");
+      const read = isRaw ? "raw" : resolution;
       assert.deepEqual([where, answer.stats.storage.blocks.resolutions], [where, [read]]);
     }
   }

@@ -32,6 +32,7 @@ import {
   REUSED,
   TENANTS,
 } from "./model.ts";
+import { BACKUP_FOLDER, checkFiles, checkUsage } from "./records.ts";
 import { ALERTS_FILE, startRules } from "./ruled-tenant.ts";
 import { writeRepaired } from "./write-repaired.ts";
 
@@ -40,6 +41,8 @@ if (archive === undefined) {
   console.error("usage: node e2e/upgrade/write-fixture.ts CHECKOUT ARCHIVE.tar.gz");
   process.exit(2);
 }
+// Without this list the launcher runs the sources, which `runAt` patches, and not the bundle.
+await rm(join(checkout, "dist/sources.json"), { force: true });
 await using folder = await temporaryFolder("fixture");
 const hasFormat = (name: string): boolean =>
   existsSync(join(checkout, "docs/internals/formats")) ||
@@ -47,6 +50,7 @@ const hasFormat = (name: string): boolean =>
 const isAfter06bb0de = hasFormat("deleted-tenants");
 const hasMixed = hasFormat("replica-repair");
 const hasRuler = hasFormat("ruler");
+const hasRecords = existsSync(join(checkout, "docs/internals/formats/metering.md"));
 
 await using settings = await temporaryFolder("fixture-settings");
 const runtimeFile = join(settings.path, "overrides.yaml");
@@ -101,7 +105,7 @@ async function runAt(
 async function deleteSeries(
   muninn: Muninn,
   deletion: typeof DELETIONS.done | typeof MIXED_DELETION,
-): Promise<void> {
+): Promise<string> {
   const { fromMs, toMs } = deletion;
   const [tenant, selector] =
     "selector" in deletion
@@ -113,8 +117,14 @@ async function deleteSeries(
     end: seconds(toMs),
   });
   const path = `/prometheus/api/v1/admin/tsdb/delete_series?${query.toString()}`;
-  const { status, body } = await muninn.request(path, { method: "POST", tenant });
+  const { status, body, headers } = await muninn.request(path, { method: "POST", tenant });
   assert.equal(status, 204, body);
+  return String(headers["x-muninn-deletion-id"]);
+}
+
+function runTool(...words: readonly string[]): void {
+  const launcher = join(checkout, "bin/muninn.js");
+  execFileSync(process.execPath, [launcher, "tool", ...words, `-data-dir=${folder.path}`]);
 }
 
 async function reached(muninn: Muninn, metric: string, value: number): Promise<void> {
@@ -131,11 +141,15 @@ async function deleteMarked(nowMs: number): Promise<void> {
   const flags = [
     "-compactor.deletion-delay=2s",
     "-compactor.tenant-cleanup-delay=2s",
+    ...(hasRecords ? ["-compactor.retention-change-deletion-delay=2s"] : []),
     "-blocks-storage.bucket-store.ignore-deletion-marks-delay=1s",
   ];
   const marks = join(folder.path, "blocks/**/markers/*deletion-mark.json");
-  await runAt(nowMs, { flags }, async () => {
-    await pollUntil("the deletions", 120_000, () => globSync(marks).length === 0 || undefined);
+  await runAt(nowMs, { flags }, async ({ program }) => {
+    await pollUntil("the deletions", 60_000, () => {
+      assert.deepEqual(globSync(marks), [], program.output.slice(-4000));
+      return true;
+    });
   });
 }
 
@@ -155,18 +169,11 @@ for (const [batch, mixed] of [
       await muninn.request("/compactor/delete_tenant", { method: "POST", tenant: REUSED.tenant });
     }
     if (batch === BATCHES.rewritten) await deleteSeries(muninn, DELETIONS.done);
+    if (batch === BATCHES.compacted && hasRecords)
+      await muninn.request("/prometheus/api/v1/query?query=load", { tenant: "team-b" });
     if (batch !== BATCHES.uploaded) return;
     const { ulid } = (await listBlocks(muninn, "team-b")).at(-1) ?? assert.fail("no block");
-    const mark = [
-      "tool",
-      "bucket",
-      "mark",
-      "team-b",
-      ulid,
-      "--as=no-compact",
-      `-data-dir=${folder.path}`,
-    ];
-    execFileSync(process.execPath, [join(checkout, "bin/muninn.js"), ...mark]);
+    runTool("bucket", "mark", "team-b", ulid, "--as=no-compact");
   });
   const hasDueMarks = batch === DOWNSAMPLED_ONLY || batch === BATCHES.compacted;
   if (hasRuler && hasDueMarks) await deleteMarked(batch.toMs + 3_600_000);
@@ -194,10 +201,15 @@ await runAt(KILLED_AT_MS, { flags, signal: "SIGKILL" }, async (muninn, now) => {
   await push(muninn, BATCHES.wal);
   await collected(muninn);
   await push(muninn, BATCHES.afterCollection, BATCHES.lateInWal);
-  await deleteSeries(muninn, DELETIONS.pending);
+  const id = await deleteSeries(muninn, DELETIONS.pending);
+  if (hasRecords) {
+    const path = `/prometheus/api/v1/admin/tsdb/finish_deletion?id=${id}`;
+    assert.equal((await muninn.request(path, { method: "POST", tenant: TENANTS[0] })).status, 202);
+    await checkUsage(muninn);
+  }
   if (isAfter06bb0de) assert.equal((await muninn.push(REUSED.tenant, [REUSED.kept])).status, 200);
   // Also makes the store-gateway write its index headers.
-  await check(muninn, "the release's own answers");
+  await check(muninn, "the release's own answers", hasRecords ? "lossless" : "windows");
   if (!hasMixed) return;
   await pushMixed(muninn, MIXED.wal);
   await pushExemplarsAndMetadata(muninn);
@@ -209,6 +221,10 @@ await runAt(KILLED_AT_MS, { flags, signal: "SIGKILL" }, async (muninn, now) => {
   const hasProgress = () => globSync(stored).some((path) => readFileSync(path).includes("ruled/"));
   await pollUntil("the ruler's progress", 60_000, () => hasProgress() || undefined);
 });
+if (hasRecords) {
+  runTool("bucket", "copy", "--backup", `--to=${join(folder.path, BACKUP_FOLDER)}`);
+  checkFiles(folder.path);
+}
 execFileSync("tar", [
   "--sort=name",
   "--owner=0",
