@@ -17,6 +17,11 @@ const SMALL_MEMORY_BYTES = 2 ** 30;
 const LARGE_MEMORY_BYTES = 2 ** 32;
 /** Just below the most that glibc adapts to. */
 const REUSED_BUFFER_BYTES_MAX = 31 * 2 ** 20;
+/** Once a V8 flag has changed, Node cannot use the code cache of its own modules. So a server loads these first. */
+const SERVER_BUILTINS =
+  "assert child_process crypto dgram dns fs/promises http http2 https perf_hooks stream tls worker_threads zlib".split(
+    " ",
+  );
 const OWN_MODULES = [
   { folder: pathToFileURL(join(root, "src/")).href, extension: ".ts", format: "module-typescript" },
   { folder: pathToFileURL(join(root, "dist/")).href, extension: ".js", format: "module" },
@@ -53,6 +58,7 @@ async function start() {
   const directory = getCompileCacheDir();
   if (directory !== undefined) process.env.NODE_COMPILE_CACHE = dirname(directory);
   if (memoryBytes() >= SMALL_MEMORY_BYTES) {
+    if (isServer()) await Promise.all(SERVER_BUILTINS.map((name) => import(`node:${name}`)));
     setFlagsFromString("--heap-growing-percent=400");
     reuseLargeBuffers();
   }
@@ -61,6 +67,10 @@ async function start() {
   // The binary has no such folder.
   if (existsSync(MODULES)) registerHooks({ load: keepModulesOpen() });
   await import("../dist/modules/main.js");
+}
+
+function isServer() {
+  return !/^(tool|--?version)$/.test(process.argv[2]);
 }
 
 function memoryBytes() {
@@ -78,8 +88,8 @@ function reuseLargeBuffers() {
 
 /** The environment that keeps a server small after queries. Undefined: it is not needed, or is set. */
 function memorySettings() {
-  const isServer = process.platform === "linux" && !/^(tool|--?version)$/.test(process.argv[2]);
-  if (!isServer || process.env.MALLOC_ARENA_MAX !== undefined) return undefined;
+  if (process.platform !== "linux" || !isServer()) return undefined;
+  if (process.env.MALLOC_ARENA_MAX !== undefined) return undefined;
   // With these glibc returns what queries have freed, for a fifth more of their CPU.
   if (memoryBytes() < SMALL_MEMORY_BYTES) {
     return { MALLOC_ARENA_MAX: "2", MALLOC_MMAP_THRESHOLD_: "131072" };
