@@ -1,50 +1,37 @@
-/**
- * Compiles src/kernel/assembly to src/kernel/kernel.wasm (a few seconds). The heads' module is a custom section of it.
- * The output is written beside and renamed, so a running test never reads half a file.
- */
-import { renameSync, writeFileSync } from "node:fs";
-import asc from "assemblyscript/asc";
-import { customSection } from "../src/kernel/host/custom-section.ts";
-import { DISPATCH_SECTION, HEAD_SECTION } from "../src/kernel/host/module.ts";
+/** Writes src/kernel/kernel.wasm. Compiling takes most of a build's time, so the last result is reused while its inputs are the same. */
+import { createHash } from "node:crypto";
+import { existsSync, globSync, mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
+import { dirname } from "node:path";
 import { sourcesSection } from "../src/kernel/host/sources.ts";
-import { joinExports } from "./join-exports.ts";
-import { UnsignedResults } from "./unsigned-results.ts";
 
-async function compile(entry: string, ...flags: string[]): Promise<Uint8Array> {
-  let binary: Uint8Array = new Uint8Array(0);
-  const { error } = await asc.main(
-    [
-      entry,
-      "--outFile=module.wasm",
-      "-O3",
-      "--runtime=stub",
-      "--noAssert",
-      "--enable=simd",
-      "--initialMemory=1",
-      // Traps carry no message; without this every `unreachable` imports an abort function.
-      "--use=abort=",
-      ...flags,
-    ],
-    {
-      stderr: process.stderr,
-      transforms: [UnsignedResults as never],
-      writeFile: (_name, contents) => void (binary = Buffer.from(contents)),
-    },
-  );
-  if (error) process.exit(1);
-  return binary;
+/** The file holds the hash of the inputs, and then the kernel. */
+const CACHE = "node_modules/.cache/muninn/kernel";
+const INPUTS = [
+  "src/kernel/**/*.ts",
+  "tools/{compile-kernel,join-exports,unsigned-results}.ts",
+  "node_modules/{assemblyscript,binaryen}/package.json",
+];
+
+function hashInputs(): Buffer {
+  const hash = createHash("sha256");
+  for (const path of globSync(INPUTS).sort()) hash.update(`${path}\0`).update(readFileSync(path));
+  return hash.digest();
+}
+
+/** A running test or another build must never read half a file. */
+function replaceFile(path: string, bytes: Buffer): void {
+  const temporary = `${path}.${process.pid}.wasm`;
+  mkdirSync(dirname(path), { recursive: true });
+  writeFileSync(temporary, bytes);
+  renameSync(temporary, path);
 }
 
 const sources = sourcesSection();
-const head = joinExports(await compile("src/kernel/assembly/head/index.ts"));
-const temporary = `src/kernel/kernel.${process.pid}.wasm`;
-writeFileSync(
-  temporary,
-  Buffer.concat([
-    await compile("src/kernel/assembly/index.ts", "--use=REPORTS_GROWTH=1"),
-    customSection(HEAD_SECTION, head.binary),
-    customSection(DISPATCH_SECTION, Buffer.from(JSON.stringify(head.dispatch))),
-    sources,
-  ]),
-);
-renameSync(temporary, "src/kernel/kernel.wasm");
+const key = hashInputs();
+let entry = existsSync(CACHE) ? readFileSync(CACHE) : Buffer.alloc(0);
+if (!key.equals(entry.subarray(0, key.length))) {
+  const { compileKernel } = await import("./compile-kernel.ts");
+  entry = Buffer.concat([key, await compileKernel()]);
+  replaceFile(CACHE, entry);
+}
+replaceFile("src/kernel/kernel.wasm", Buffer.concat([entry.subarray(key.length), sources]));
