@@ -1,4 +1,4 @@
-/** Whatever has cost a replica samples, a result is complete or says that it is not. */
+/** Whatever has cost a replica samples, a result is complete or says that it is not. test/sim/losses.test.ts has more variants. */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { cp, readdir, readFile, rename, rm, stat, truncate, writeFile } from "node:fs/promises";
@@ -188,7 +188,6 @@ async function truncateWal(node: ClusterNode, snapshot: string): Promise<void> {
 const ROLLBACKS: Record<string, (node: ClusterNode, snapshot: string) => Promise<unknown>> = {
   "a snapshot is copied over its files": async ({ dataDirectory }, snapshot) =>
     execFileSync("cp", ["-R", `${snapshot}/.`, dataDirectory]),
-  "its WAL is truncated between two records": truncateWal,
   "its WAL is truncated and the next start fails after the replay": async (node, snapshot) => {
     await truncateWal(node, snapshot);
     const exemplars = join(node.dataDirectory, "tsdb", "~exemplars");
@@ -244,23 +243,6 @@ test("nor does it if its block device is rolled back", { skip: unlessRoot() }, a
   await assertRollbackWarns(disk.snapshot, disk.restore, { "all-1": `${disk.path}/data` });
 });
 
-test("two truncated WALs warn although every member responds", async () => {
-  await using cluster = await Cluster.start({ all: 3 });
-  const [a, b, c] = three(cluster);
-  await c.stop();
-  await push(a);
-  const paths = await Promise.all([a, b].map(async (node) => (await segments(node)).at(-1) ?? ""));
-  const before = await Promise.all(paths.map((path) => stat(path)));
-  await push(a);
-  await Promise.all([a.kill(), b.kill()]);
-  for (const [at, path] of paths.entries()) await truncate(path, before[at]?.size);
-  await Promise.all([a.start(), b.start(), c.start()]);
-  await cluster.settled();
-  const { count, warning } = await samples(c.muninn);
-  assert.equal(count, SERIES);
-  assert.match(warning, /all-1, all-2 left the ring or lost the disk/);
-});
-
 test("uploaded blocks that are deleted on two members are read before the index lists them", async () => {
   await using bucket = await temporaryFolder("bucket");
   const flags = ["-ingester.repair.enabled=false", `-blocks-storage.filesystem.dir=${bucket.path}`];
@@ -302,24 +284,6 @@ test("samples that only the bucket has are still read after later losses are rep
     await untilSafe([a, b, c]);
   }
   await assertComplete([a, b, c], SERIES);
-});
-
-test("with one member dead, the others vouch after a restart and after a kill", async () => {
-  await using cluster = await Cluster.start({ all: 3 });
-  const [a, b, c] = three(cluster);
-  await push(a);
-  await c.kill();
-  let count = SERIES;
-  for (const [node, end] of [
-    [a, "kill"],
-    [b, "stop"],
-  ] as const) {
-    await push(node);
-    await node[end]();
-    await node.start();
-    await assertComplete([a, b], (count += SERIES));
-    assert.equal((await remoteRead(node.muninn)).status, 200);
-  }
 });
 
 test("a zero at a start time is stored only where no replica has a later sample", async () => {

@@ -85,22 +85,21 @@ test("only copies are read and repaired if the replication factor is raised afte
 });
 
 // A stored ring that is over a day old is merged only after the join.
-for (const hours of [0, 48]) {
-  test(`an empty disk that registers before it hears a ring of ${hours} h ago learns that only copies are lost`, async () => {
-    const flags = ["-ingester.ring.replication-factor=1"];
-    await using cluster = await Cluster.start({ all: 3, clockOffsetMs: -hours * 3_600_000, flags });
-    const [a, b, c] = three(cluster);
-    await push(a, Date.now() - hours * 3_600_000);
-    await Promise.all([a.stop(), b.stop(), c.stop()]);
-    await wipe(a);
-    for (const node of [a, b, c]) {
-      node.clockOffsetMs = 0;
-      node.flags = [...node.flags, "-ingester.ring.replication-factor=3"];
-    }
-    await a.start();
-    await Promise.all([b.start(), c.start()]);
-    await untilSafe([a, b, c]);
-    const { warning } = await get(b.muninn, "query?query=m[3d]");
-    assert.match(warning, /fewer copies, and those on all-1/);
-  });
-}
+test("an empty disk that registers before it hears a ring of 48 h ago learns that only copies are lost", async () => {
+  const ageMs = 48 * 3_600_000;
+  const flags = ["-ingester.ring.replication-factor=1"];
+  await using cluster = await Cluster.start({ all: 3, clockOffsetMs: -ageMs, flags });
+  const [a, b, c] = three(cluster);
+  await push(a, Date.now() - ageMs);
+  await Promise.all([a.stop(), b.stop(), c.stop()]);
+  await wipe(a);
+  for (const node of [a, b, c]) {
+    node.clockOffsetMs = 0;
+    node.flags = [...node.flags, "-ingester.ring.replication-factor=3"];
+  }
+  await a.start();
+  await Promise.all([b.start(), c.start()]);
+  await untilSafe([a, b, c]);
+  const { warning } = await get(b.muninn, "query?query=m[3d]");
+  assert.match(warning, /fewer copies, and those on all-1/);
+});

@@ -130,32 +130,29 @@ test("a single process and its bucket", async (t) => {
   });
 });
 
-test("a single process on an empty disk warns of what its last disk had not uploaded", async (t) => {
-  for (const signal of ["SIGKILL", "SIGTERM"] as const) {
-    await t.test(signal, async () => {
-      await using folder = await temporaryFolder("single");
-      const flags = [`-blocks-storage.filesystem.dir=${join(folder.path, "bucket")}`];
-      const start = (disk: string): Promise<Muninn> =>
-        Muninn.start({ dataDirectory: join(folder.path, disk), flags });
-      await using first = await start("old");
-      await push({ muninn: first });
-      await first.stop(signal);
+// The storage simulator's "lost-disk" does this after a kill.
+test("a single process on an empty disk warns of what its last disk had not uploaded", async () => {
+  await using folder = await temporaryFolder("single");
+  const flags = [`-blocks-storage.filesystem.dir=${join(folder.path, "bucket")}`];
+  const start = (disk: string): Promise<Muninn> =>
+    Muninn.start({ dataDirectory: join(folder.path, disk), flags });
+  await using first = await start("old");
+  await push({ muninn: first });
+  await first.stop();
 
-      await using empty = await start("new");
-      const { count, warning } = await samples(empty);
-      assert.equal(count, 0);
-      assert.match(warning, NOT_UPLOADED);
-      assert.equal((await remoteRead(empty)).status, 503);
-      await empty.stop(signal);
+  await using empty = await start("new");
+  const { count, warning } = await samples(empty);
+  assert.equal(count, 0);
+  assert.match(warning, NOT_UPLOADED);
+  assert.equal((await remoteRead(empty)).status, 503);
+  await empty.stop();
 
-      await using again = await start("old");
-      await assertComplete([{ muninn: again }], SERIES);
-      await again.flush();
-      await again.stop(signal);
-      await using last = await start("new");
-      await assertComplete([{ muninn: last }], SERIES);
-    });
-  }
+  await using again = await start("old");
+  await assertComplete([{ muninn: again }], SERIES);
+  await again.flush();
+  await again.stop();
+  await using last = await start("new");
+  await assertComplete([{ muninn: last }], SERIES);
 });
 
 /** A running process may rename a temporary file between the listing and its copy. */

@@ -9,6 +9,7 @@ import { SILENT } from "../testkit/loggers.ts";
 import { planDeletionRun, runDeletion } from "./deletion-run.ts";
 import { planFaults, planRun, type RunPlan } from "./plan.ts";
 import { run, runPlan } from "./run.ts";
+import { PEACE } from "./scenario.ts";
 
 for (const seed of [8, 23, 40]) {
   test(`seed ${seed}: nothing acknowledged is lost, the cluster finds itself again${seed === 40 ? " [slow]" : ""}`, async () => {
@@ -43,19 +44,6 @@ test("a seed replays exactly [slow]", async () => {
   const second = await run(11, SILENT);
   assert.deepEqual(second, first);
 });
-
-const PEACE: RunPlan = {
-  seed: 1,
-  ingesters: 3,
-  distributors: 1,
-  zones: 1,
-  shardSize: 0,
-  walSync: "commit",
-  network: { lossRate: 0, duplicateRate: 0, delayMsMin: 0.2, delayMsMax: 2 },
-  skewsMs: [0, 0, 0, 0, 0],
-  chaosMs: 20_000,
-  faults: [],
-};
 
 test("in peace no push fails and no query is refused [slow]", async () => {
   const report = await runPlan(PEACE, SILENT);
