@@ -23,6 +23,7 @@ export const SHARED = [
   "e2e/harness/",
   "e2e/areas.ts",
   "e2e/main.ts",
+  "e2e/setup.ts",
   "test/testkit/",
   "src/app/",
   "src/base/",

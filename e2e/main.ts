@@ -1,42 +1,54 @@
-/** `npm run test:e2e [-- --since COMMIT | FILE...]`. With `--areas` it only prints the areas that `--since` selects. */
+/**
+ * `npm run test:e2e [-- --since COMMIT | FILE...]`. With `--areas` it only prints the areas that `--since` selects.
+ * `--half` runs one half of the files, and `--record` stores their times in e2e/times.tsv.
+ */
 import { execFileSync, spawnSync } from "node:child_process";
+import { writeFileSync } from "node:fs";
+import { availableParallelism } from "node:os";
+import { formatTimes, readTimes } from "../test/testkit/file-times.ts";
 import { parseWords, refuse, runFiles } from "../test/testkit/run-files.ts";
-import { ALL_FILES, changedSince, filesOf, select } from "./areas.ts";
+import { ALL_FILES, changedSince, select } from "./areas.ts";
+import { halves, inOrder } from "./schedule.ts";
 
-/** Most of their time is spent waiting for heartbeats and timeouts. */
-const CONCURRENCY = 3;
-/** Started first, so that none of them runs alone at the end, and the simulators get the CPU while they wait. */
-const LONGEST = filesOf(
-  `cluster-completeness rolling-upgrade foreign-deletions cluster install look-back cluster-topology different-buckets
-  senders ruler-delivery s3-faults histogram-storage gossip-go ruler-outage`,
-);
-
-/** These add a bridge to the host, and Chromium fails its requests when an address changes. So they run before any browser does. */
-const WITH_BRIDGE = filesOf("cluster-partition ruler-partition");
-
-const USAGE = "npm run test:e2e -- [--since COMMIT | FILE...] [--test-name-pattern=REGEXP]";
+/** A file waits for heartbeats and timeouts for over half of its time. */
+const FILES_PER_CORE = 2;
+const TIMES = "e2e/times.tsv";
+const USAGE =
+  "npm run test:e2e -- [--since COMMIT | FILE...] [--half 1|2] [--record] [--test-name-pattern=REGEXP]";
 
 const { values, positionals } = parseWords(USAGE, {
   since: { type: "string" },
   areas: { type: "boolean" },
+  half: { type: "string" },
+  record: { type: "boolean" },
   "test-name-pattern": { type: "string" },
 });
-const { since, "test-name-pattern": pattern } = values;
+const { since, half, "test-name-pattern": pattern } = values;
 if (since !== undefined && spawnSync("git", ["cat-file", "-e", `${since}^{commit}`]).status !== 0) {
   refuse(`--since: "${since}" is not a commit of this repository`);
 }
+if (half !== undefined && half !== "1" && half !== "2") refuse(`--half: "${half}" is not 1 or 2`);
 const selected = since === undefined ? undefined : select(changedSince(since));
 
 if (values.areas) console.log(selected?.areas.join(" ") ?? refuse("--areas needs --since"));
 else {
-  const files = positionals.length > 0 ? positionals : (selected?.files ?? ALL_FILES);
+  const recorded = readTimes(TIMES);
+  const wanted = positionals.length > 0 ? positionals : (selected?.files ?? ALL_FILES);
+  const files = half === undefined ? wanted : halves(wanted, recorded)[half === "1" ? 0 : 1];
   // After an edit, hundreds of processes would start from the sources, at twice the CPU.
   execFileSync(process.execPath, ["tools/build-dist.ts"], { stdio: "inherit" });
-  const first = [...WITH_BRIDGE, ...LONGEST].filter((file) => files.includes(file));
-  await runFiles({
-    files: [...new Set([...first, ...files])],
-    concurrency: CONCURRENCY,
+  const times = await runFiles("e2e", {
+    files: inOrder(files, recorded),
+    execArgv: ["--import=./e2e/setup.ts"],
+    concurrency: FILES_PER_CORE * availableParallelism(),
     timeout: 1_800_000,
     ...(pattern !== undefined && { testNamePatterns: pattern }),
   });
+  if (values.record) {
+    const latest = new Map([...recorded, ...times].map((one) => [one.path, one]));
+    writeFileSync(
+      TIMES,
+      formatTimes(ALL_FILES.toSorted().flatMap((path) => latest.get(path) ?? [])),
+    );
+  }
 }

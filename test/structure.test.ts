@@ -17,7 +17,12 @@ import {
 } from "./structure/catalogues.ts";
 import { cycleFaults } from "./structure/cycles.ts";
 import { determinismFaults } from "./structure/determinism.ts";
-import { lengthFaults, linkFaults, noteFaults } from "./structure/housekeeping.ts";
+import {
+  lengthFaults,
+  linkFaults,
+  nestedSlowFaults,
+  noteFaults,
+} from "./structure/housekeeping.ts";
 import { layerFaults } from "./structure/layers.ts";
 import { localRemovalFaults } from "./structure/local-removals.ts";
 import { machinePathFaults } from "./structure/machine-paths.ts";
@@ -64,6 +69,8 @@ test("only the state module knows the keys of ring metadata", () =>
 test("no call in src/ has a spread argument", () => none(spreadFaults(files)));
 
 test("notes to self have an issue", () => none(noteFaults(files)));
+
+test("no slow test is inside another test", () => none(nestedSlowFaults(files)));
 
 test("no file names a path of one machine", () => {
   const texts = [".", ".ci", "config", "docs", ...folders]

@@ -20,6 +20,7 @@ stop() {
   trap - EXIT TERM INT
   # Nothing of it is kept: no time is spent on a clean end.
   [ ${#children[@]} -eq 0 ] || kill -KILL "${children[@]}" 2> /dev/null || true
+  wait 2> /dev/null
   rm -rf "$directory"
   exit "${1:-0}"
 }

@@ -5,6 +5,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { ALL_FILES, AREAS, CORE, changedSince, filesOf, SHARED, select } from "../../e2e/areas.ts";
+import { halves, inOrder } from "../../e2e/schedule.ts";
+import { readTimes } from "../testkit/file-times.ts";
 import { timeReport } from "../testkit/run-files.ts";
 
 const root = join(import.meta.dirname, "../..");
@@ -62,9 +64,35 @@ test("changes include new and uncommitted files, and both names of a moved one",
 
 test("a run over its budget warns, after the slowest files", () => {
   const times = [
-    { path: "quick", ms: 100 },
-    { path: "long", ms: 90_000 },
+    { path: "quick", wallSeconds: 0.1, cpuSeconds: 0.1 },
+    { path: "long", wallSeconds: 90, cpuSeconds: 7 },
   ];
-  assert.match(timeReport(times, 121, 120), /90\.0 s long\n.* quick\nwarning: .* 121 s.* 120 s/);
+  assert.match(
+    timeReport(times, 121, 120),
+    /90\.0 s +7\.0 CPU-s long\n.* quick\nwarning: .* 121 s.* 120 s/,
+  );
   assert.doesNotMatch(timeReport(times, 120, 120), /warning/);
+});
+
+test("the halves have each file once, and about the same CPU time", () => {
+  const recorded = readTimes(join(root, "e2e/times.tsv"));
+  assert.deepEqual(halves(ALL_FILES, recorded).flat().sort(), ALL_FILES.toSorted());
+  const times = [10, 70, 30, 40, 10].map((cpuSeconds, at) => ({
+    path: `f${at}`,
+    wallSeconds: 1,
+    cpuSeconds,
+  }));
+  assert.deepEqual(halves(["f0", "f1", "f2", "f3", "f4"], times), [
+    ["f1", "f0"],
+    ["f3", "f2", "f4"],
+  ]);
+});
+
+test("files that add a bridge start first, and then the longest", () => {
+  const bridge = "e2e/cluster-partition.e2e.ts";
+  const recorded = Object.entries({ short: 1, long: 300, [bridge]: 2 }).map(
+    ([path, wallSeconds]) => ({ path, wallSeconds, cpuSeconds: 1 }),
+  );
+  const order = inOrder(["short", "new", bridge, "long"], recorded);
+  assert.deepEqual(order, [bridge, "long", "new", "short"]);
 });

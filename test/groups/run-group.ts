@@ -8,6 +8,7 @@ import { join, sep } from "node:path";
 import { before, test } from "node:test";
 import { setImmediate } from "node:timers/promises";
 import { pathToFileURL } from "node:url";
+import { timeFile } from "../testkit/file-times.ts";
 import { runnerHookOf } from "./runner-hook.ts";
 
 const ROOT = join(import.meta.dirname, "..");
@@ -39,6 +40,7 @@ export function runGroup(group: keyof typeof GROUPS | "rest"): void {
     unfinished++;
     test(file, async (t) => {
       t.after(() => unfinished--);
+      t.after(timeFile(`test/${file}`));
       // The file's `test()` calls need the hook to find their parent.
       t.after(() => hook?.enable());
       // Otherwise the first test starts before the rest of its file is evaluated.

@@ -229,55 +229,6 @@ describe("the head kernel's exported state", () => {
    * A checkpoint while work goes on: one slice of state after each piece of work. What lies before the checkpoint
    * is deleted, so the log begins in the middle of the lives of series and pairs.
    */
-  it("stands in for the log before it, also when it is written between pushes [slow]", async () => {
-    const cuts = fc.array(fc.nat({ max: 4 }), { maxLength: 4 });
-    await fc.assert(
-      fc.property(
-        works,
-        works,
-        works,
-        windows,
-        cuts,
-        (before, during, after, window, truncations) => {
-          const { head, twin } = worked(before, window);
-          const frames = head.frames;
-          const begin = head.log.length;
-          const work = [...during];
-          const cut = [...truncations];
-          for (const slice of head.exportState(60)) {
-            head.log.push(slice);
-            const next = work.shift();
-            if (next) workOn(head, twin, next, window);
-            const ranges = cut.shift();
-            if (ranges !== undefined && twin.maxTime !== undefined) {
-              const beforeTime = Number(twin.maxTime) - ranges * CHUNK_RANGE_MS;
-              assert.equal(head.truncate(beforeTime), twin.truncate(BigInt(beforeTime)));
-            }
-          }
-          const end = head.log.length;
-          for (const next of after) workOn(head, twin, next, window);
-          const copy = new LoggedHead(5n, new SharedFrames(frames));
-          copy.mustReplay(head.log.slice(begin, end));
-          copy.kernel.takeSkippedRows();
-          copy.mustReplay(head.log.slice(end));
-          assert.equal(
-            copy.kernel.takeSkippedRows(),
-            0,
-            "nothing is missing behind the checkpoint",
-          );
-          // The log says which series went, not which of the old samples of the others did.
-          assertSameSamples(copy, head);
-
-          assert.equal(copy.kernel.seriesCount, head.kernel.seriesCount);
-          assert.equal(copy.kernel.maxTimeMs, head.kernel.maxTimeMs);
-          copy.kernel.finishTruncate(true, 1, 0);
-          assert.deepEqual(indexByLabels(copy), indexByLabels(head));
-        },
-      ),
-      { numRuns: 150 },
-    );
-  });
-
   it("covers a series that came after the begin but has labels from before it", () => {
     const head = new LoggedHead();
     const labels = (series: number): [string, string][] => [
@@ -293,6 +244,51 @@ describe("the head kernel's exported state", () => {
     assert.equal(copy.kernel.takeSkippedRows(), 1);
     assertSame(copy, head);
   });
+});
+
+it("the head kernel's exported state stands in for the log before it, also when it is written between pushes [slow]", async () => {
+  const cuts = fc.array(fc.nat({ max: 4 }), { maxLength: 4 });
+  await fc.assert(
+    fc.property(
+      works,
+      works,
+      works,
+      windows,
+      cuts,
+      (before, during, after, window, truncations) => {
+        const { head, twin } = worked(before, window);
+        const frames = head.frames;
+        const begin = head.log.length;
+        const work = [...during];
+        const cut = [...truncations];
+        for (const slice of head.exportState(60)) {
+          head.log.push(slice);
+          const next = work.shift();
+          if (next) workOn(head, twin, next, window);
+          const ranges = cut.shift();
+          if (ranges !== undefined && twin.maxTime !== undefined) {
+            const beforeTime = Number(twin.maxTime) - ranges * CHUNK_RANGE_MS;
+            assert.equal(head.truncate(beforeTime), twin.truncate(BigInt(beforeTime)));
+          }
+        }
+        const end = head.log.length;
+        for (const next of after) workOn(head, twin, next, window);
+        const copy = new LoggedHead(5n, new SharedFrames(frames));
+        copy.mustReplay(head.log.slice(begin, end));
+        copy.kernel.takeSkippedRows();
+        copy.mustReplay(head.log.slice(end));
+        assert.equal(copy.kernel.takeSkippedRows(), 0, "nothing is missing behind the checkpoint");
+        // The log says which series went, not which of the old samples of the others did.
+        assertSameSamples(copy, head);
+
+        assert.equal(copy.kernel.seriesCount, head.kernel.seriesCount);
+        assert.equal(copy.kernel.maxTimeMs, head.kernel.maxTimeMs);
+        copy.kernel.finishTruncate(true, 1, 0);
+        assert.deepEqual(indexByLabels(copy), indexByLabels(head));
+      },
+    ),
+    { numRuns: 150 },
+  );
 });
 
 /** New frames go elsewhere; what the first head wrote can be read. */
@@ -314,7 +310,7 @@ function filled(length: number, byte: number): number[] {
   return Array.from({ length }, () => byte);
 }
 
-describe("damaged records", () => {
+describe("damaged records [slow]", () => {
   const mutation = fc.record({
     kind: fc.constantFrom("flip", "set", "cut", "insert", "remove"),
     at: fc.double({ min: 0, max: 1, noNaN: true, maxExcluded: true }),
@@ -374,7 +370,7 @@ describe("damaged records", () => {
     kernel.finishTruncate(true, 1, 4);
   }
 
-  it("never trap, and the head works afterwards [slow]", async () => {
+  it("never trap, and the head works afterwards", async () => {
     await fc.assert(
       fc.property(
         works,
@@ -399,7 +395,7 @@ describe("damaged records", () => {
     );
   });
 
-  it("may be any bytes [slow]", async () => {
+  it("may be any bytes", async () => {
     const bytes = fc.uint8Array({ maxLength: 80 });
     const entries = fc
       .array(fc.tuple(fc.constantFrom(1, 2, 3, 4), bytes))

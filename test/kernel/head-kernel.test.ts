@@ -200,22 +200,6 @@ describe("a head kernel's limits", () => {
     assert.equal(report.createdSeries, 0);
   });
 
-  it("holds a series with one label and one with 65,535 [slow]", () => {
-    const many = Array.from({ length: 65_535 }, (_, i): [string, string] => [
-      `l${i.toString().padStart(5, "0")}`,
-      `v${i}`,
-    ]);
-    const labels = (series: number): [string, string][] => (series === 0 ? [["a", "b"]] : many);
-    const head = new LoggedHead();
-    const report = head.append(batchOf([one(0, 1, 5), one(1, 1, 6)], true, labels));
-    assert.equal(report.createdSeries, 2);
-    assert.equal(head.kernel.labelPairCount, 65_536);
-    const all = head.readAll();
-    assert.deepEqual([...all.keys()], [JSON.stringify([["a", "b"]]), JSON.stringify(many)]);
-    assert.deepEqual(new LoggedHead().mustReplay(head.log).readAll(), all);
-    assert.deepEqual(new LoggedHead().mustReplay([...head.exportState(1 << 20)]).readAll(), all);
-  });
-
   it("takes nothing from a batch that is malformed", () => {
     const place = { ...NO_LIMITS, frameFile: 1, frameOffsetBytes: 0 };
     const good = batchOf([one(0, 1, 1), one(1, 1, 1)], true);
@@ -287,39 +271,23 @@ describe("a head kernel's limits", () => {
   });
 });
 
+it("a head kernel holds a series with one label and one with 65,535 [slow]", () => {
+  const many = Array.from({ length: 65_535 }, (_, i): [string, string] => [
+    `l${i.toString().padStart(5, "0")}`,
+    `v${i}`,
+  ]);
+  const labels = (series: number): [string, string][] => (series === 0 ? [["a", "b"]] : many);
+  const head = new LoggedHead();
+  const report = head.append(batchOf([one(0, 1, 5), one(1, 1, 6)], true, labels));
+  assert.equal(report.createdSeries, 2);
+  assert.equal(head.kernel.labelPairCount, 65_536);
+  const all = head.readAll();
+  assert.deepEqual([...all.keys()], [JSON.stringify([["a", "b"]]), JSON.stringify(many)]);
+  assert.deepEqual(new LoggedHead().mustReplay(head.log).readAll(), all);
+  assert.deepEqual(new LoggedHead().mustReplay([...head.exportState(1 << 20)]).readAll(), all);
+});
+
 describe("a head kernel's memory", () => {
-  it("does not grow with every large answer [slow]", () => {
-    const head = new LoggedHead();
-    const rows = Array.from({ length: 3000 }, (_, series) => one(series, 1000, series));
-    const labels = (series: number): [string, string][] => [["pod", `${series}`.repeat(100)]];
-    head.append(batchOf(rows, true, labels));
-    head.readAll();
-    head.readAll();
-    const before = head.kernel.memoryBytes;
-    for (let i = 0; i < 10; i++) head.readAll();
-    assert.equal(head.kernel.memoryBytes, before);
-  });
-
-  it("is used again after series went [slow]", () => {
-    const head = new LoggedHead();
-    const labels = (series: number): [string, string][] => [["pod", `pod-${series}`]];
-    const round = (number: number): void => {
-      const rows = Array.from({ length: 2000 }, (_, i) =>
-        one(number * 2000 + i, number * CHUNK_RANGE_MS, i),
-      );
-      head.append(batchOf(rows, true, labels));
-      head.truncate(number * CHUNK_RANGE_MS, 65_536);
-      head.log.length = 0;
-    };
-    for (let number = 0; number < 5; number++) round(number);
-    const before = head.kernel.usedBytes;
-    for (let number = 5; number < 15; number++) round(number);
-    assert.equal(head.kernel.seriesCount, 2000);
-    // Records of pairs (40 bytes) stay until the head is rebuilt; everything else is used again.
-    const pairRecords = 10 * 2000 * 40;
-    assert.ok(head.kernel.usedBytes - before <= pairRecords * 1.2 + 65_536);
-  });
-
   it("lets hundreds of tenants live in one process", () => {
     const kernels = Array.from({ length: 200 }, (_, seed) => new LoggedHead(BigInt(seed)));
     for (const [i, head] of kernels.entries()) head.append(batchOf([one(i, i, i)], true));
@@ -328,4 +296,36 @@ describe("a head kernel's memory", () => {
       assert.ok(head.kernel.memoryBytes <= 4 * 65_536);
     }
   });
+});
+
+it("a head kernel's memory does not grow with every large answer [slow]", () => {
+  const head = new LoggedHead();
+  const rows = Array.from({ length: 3000 }, (_, series) => one(series, 1000, series));
+  const labels = (series: number): [string, string][] => [["pod", `${series}`.repeat(100)]];
+  head.append(batchOf(rows, true, labels));
+  head.readAll();
+  head.readAll();
+  const before = head.kernel.memoryBytes;
+  for (let i = 0; i < 10; i++) head.readAll();
+  assert.equal(head.kernel.memoryBytes, before);
+});
+
+it("a head kernel's memory is used again after series went [slow]", () => {
+  const head = new LoggedHead();
+  const labels = (series: number): [string, string][] => [["pod", `pod-${series}`]];
+  const round = (number: number): void => {
+    const rows = Array.from({ length: 2000 }, (_, i) =>
+      one(number * 2000 + i, number * CHUNK_RANGE_MS, i),
+    );
+    head.append(batchOf(rows, true, labels));
+    head.truncate(number * CHUNK_RANGE_MS, 65_536);
+    head.log.length = 0;
+  };
+  for (let number = 0; number < 5; number++) round(number);
+  const before = head.kernel.usedBytes;
+  for (let number = 5; number < 15; number++) round(number);
+  assert.equal(head.kernel.seriesCount, 2000);
+  // Records of pairs (40 bytes) stay until the head is rebuilt; everything else is used again.
+  const pairRecords = 10 * 2000 * 40;
+  assert.ok(head.kernel.usedBytes - before <= pairRecords * 1.2 + 65_536);
 });

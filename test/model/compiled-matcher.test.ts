@@ -54,29 +54,6 @@ function valuesNear(source: string): fc.Arbitrary<string> {
 }
 
 describe("compileMatcher", () => {
-  it("matches as RE2 and as JavaScript do [slow]", async () => {
-    const cases = pattern.chain((source) =>
-      fc.tuple(fc.constant(source), fc.array(valuesNear(source), { minLength: 1, maxLength: 6 })),
-    );
-    await fc.assert(
-      fc.property(cases, ([source, values]) => {
-        const re2 = RE2JS.compile(`^(?:${source})$`, RE2JS.DOTALL);
-        // JavaScript backtracks: it is asked only where that cannot take long.
-        const isQuick = !source.includes(")*") && source.split(/[*+]/).length <= 5;
-        const native = isQuick ? new RegExp(`^(?:${source})$`, "su") : undefined;
-        const matcher = compile("=~", source);
-        const negated = compile("!~", source);
-        for (const value of values) {
-          const expected = re2.matcher(value).find();
-          assert.equal(native?.test(value) ?? expected, expected, "the two engines agree");
-          assert.equal(matcher.matches(value), expected);
-          assert.equal(negated.matches(value), !expected);
-        }
-      }),
-      { numRuns: 1500 },
-    );
-  });
-
   it("tells an index only what is true", async () => {
     const cases = pattern.chain((source) =>
       fc.tuple(fc.constant(source), fc.array(valuesNear(source), { minLength: 1, maxLength: 6 })),
@@ -219,6 +196,29 @@ describe("compileMatcher", () => {
       { numRuns: 2000 },
     );
   });
+});
+
+it("compileMatcher matches as RE2 and as JavaScript do [slow]", async () => {
+  const cases = pattern.chain((source) =>
+    fc.tuple(fc.constant(source), fc.array(valuesNear(source), { minLength: 1, maxLength: 6 })),
+  );
+  await fc.assert(
+    fc.property(cases, ([source, values]) => {
+      const re2 = RE2JS.compile(`^(?:${source})$`, RE2JS.DOTALL);
+      // JavaScript backtracks: it is asked only where that cannot take long.
+      const isQuick = !source.includes(")*") && source.split(/[*+]/).length <= 5;
+      const native = isQuick ? new RegExp(`^(?:${source})$`, "su") : undefined;
+      const matcher = compile("=~", source);
+      const negated = compile("!~", source);
+      for (const value of values) {
+        const expected = re2.matcher(value).find();
+        assert.equal(native?.test(value) ?? expected, expected, "the two engines agree");
+        assert.equal(matcher.matches(value), expected);
+        assert.equal(negated.matches(value), !expected);
+      }
+    }),
+    { numRuns: 1500 },
+  );
 });
 
 describe("PatternCache", () => {

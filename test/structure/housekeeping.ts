@@ -36,6 +36,15 @@ export function noteFaults(files: readonly SourceFile[]): string[] {
   );
 }
 
+/** `npm test -- --slow` skips a parent that is not slow, and with it a slow test inside. */
+export function nestedSlowFaults(files: readonly SourceFile[]): string[] {
+  return files.flatMap((file) =>
+    findAll(file.text, /(?:^ +it|\w\.test)\(\s*["`][^\n]*\[slow]/gm).map(
+      ({ line }) => `${file.path}:${line}: only a top-level test or suite may be marked as slow`,
+    ),
+  );
+}
+
 /** Relative links of Markdown pages that lead to no file, or to no heading of one of the pages. `exists` is asked with paths from the root. */
 export function linkFaults(
   pages: readonly SourceFile[],

@@ -1,17 +1,14 @@
 /** Runs test files in the given order, which `node --test` would sort, and says where the time went. */
-import { existsSync } from "node:fs";
-import { relative } from "node:path";
+import { existsSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
+import { resolve } from "node:path";
 import { finished } from "node:stream/promises";
 import { run } from "node:test";
 import { spec } from "node:test/reporters";
 import { type ParseArgsConfig, parseArgs } from "node:util";
+import { type FileTime, formatTimes, readTimes, TIMES_VARIABLE } from "./file-times.ts";
 
 const SLOWEST_LISTED = 10;
-
-export interface FileTime {
-  readonly path: string;
-  readonly ms: number;
-}
+const TIMES_FOLDER = "tmp/times";
 
 /** The command line of a runner. A mistake in it prints the usage and exits with 2. */
 export function parseWords<Options extends NonNullable<ParseArgsConfig["options"]>>(
@@ -33,32 +30,29 @@ export function refuse(message: string): never {
   process.exit(2);
 }
 
-/** Sets the exit code. Going over the budget only warns: the machine may be slow. */
+/** Sets the exit code, and writes each file's times to tmp/times/NAME.tsv. Going over the budget only warns: the machine may be slow. */
 export async function runFiles(
+  name: string,
   options: NonNullable<Parameters<typeof run>[0]>,
   budgetSeconds = Infinity,
-): Promise<void> {
+): Promise<FileTime[]> {
   const beganMs = performance.now();
-  const times: FileTime[] = [];
+  const table = resolve(TIMES_FOLDER, `${process.pid}.tmp`);
+  mkdirSync(TIMES_FOLDER, { recursive: true });
+  writeFileSync(table, "");
+  process.env[TIMES_VARIABLE] = table;
   const stream = run(options);
-  // In a group, each file is a test (test/groups/run-group.ts).
-  const isGroup = (file = ""): boolean => /[.-]group\.ts$/.test(file);
-  for (const outcome of ["test:pass", "test:fail"]) {
-    stream.on(outcome, ({ file, name, nesting, details }) => {
-      if (nesting === 0 && isGroup(file))
-        times.push({ path: `test/${name}`, ms: details.duration_ms });
-    });
-  }
   stream.on("test:fail", () => {
     process.exitCode = 1;
-  });
-  stream.on("test:summary", ({ file, duration_ms: ms }) => {
-    if (file !== undefined && !isGroup(file)) times.push({ path: relative(".", file), ms });
   });
   const report = stream.compose(spec);
   report.pipe(process.stdout);
   await finished(report);
+  const times = readTimes(table).sort((left, right) => right.wallSeconds - left.wallSeconds);
+  rmSync(table);
+  writeFileSync(`${TIMES_FOLDER}/${name}.tsv`, formatTimes(times));
   console.log(timeReport(times, (performance.now() - beganMs) / 1000, budgetSeconds));
+  return times;
 }
 
 export function timeReport(
@@ -66,10 +60,13 @@ export function timeReport(
   seconds: number,
   budgetSeconds: number,
 ): string {
+  const column = (value: number): string => value.toFixed(1).padStart(6);
   const lines = times
-    .toSorted((left, right) => right.ms - left.ms)
+    .toSorted((left, right) => right.wallSeconds - left.wallSeconds)
     .slice(0, SLOWEST_LISTED)
-    .map(({ path, ms }) => `slowest: ${(ms / 1000).toFixed(1).padStart(6)} s ${path}`);
+    .map(
+      (one) => `slowest: ${column(one.wallSeconds)} s ${column(one.cpuSeconds)} CPU-s ${one.path}`,
+    );
   if (seconds > budgetSeconds) {
     lines.push(
       `warning: the tests took ${Math.round(seconds)} s, over their budget of ${budgetSeconds} s; the slowest files are above (see CONTRIBUTING.md)`,

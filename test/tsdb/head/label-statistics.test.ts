@@ -171,18 +171,18 @@ describe("statistics of labels", () => {
     });
     assert.equal((await statistics(headWithPods(4), [], request)).labels.length, 2);
   });
+});
 
-  it("let other work in between, also within a label; what goes meanwhile is left out [slow]", () => {
-    const kernel = headWithPods(25_000);
-    const steps = [...labelStatistics(kernel, [], ALL)].length;
-    assert.ok(steps > 30);
-    // All are counted, and the texts of some have been read.
-    const work = labelStatistics(kernel, [], ALL);
-    for (let step = 0; step < steps - 10; step++) work.next();
-    truncate(kernel, 2000, true);
-    const [, pod] = finish(work).labels;
-    assert.equal(pod?.valueCount, 25_000);
-    assert.ok(pod.values.length > 0 && pod.values.length < 10_000);
-    assert.equal(pod.valueSeriesCounts.length, pod.values.length);
-  });
+it("statistics of labels let other work in between, also within a label; what goes meanwhile is left out [slow]", () => {
+  const kernel = headWithPods(25_000);
+  const steps = [...labelStatistics(kernel, [], ALL)].length;
+  assert.ok(steps > 30);
+  // All are counted, and the texts of some have been read.
+  const work = labelStatistics(kernel, [], ALL);
+  for (let step = 0; step < steps - 10; step++) work.next();
+  truncate(kernel, 2000, true);
+  const [, pod] = finish(work).labels;
+  assert.equal(pod?.valueCount, 25_000);
+  assert.ok(pod.values.length > 0 && pod.values.length < 10_000);
+  assert.equal(pod.valueSeriesCounts.length, pod.values.length);
 });

@@ -79,31 +79,6 @@ describe("selectRefs", () => {
     }
   });
 
-  it("reads long postings in steps, also while they are cleaned [slow]", () => {
-    const list: PlainSeries[] = Array.from({ length: 140_000 }, (_, i) => ({
-      labels: [
-        { name: "__name__", value: i % 100 === 0 ? "rare" : "common" },
-        { name: "a", value: `${i % 400}` },
-        { name: "b", value: `${Math.floor(i / 400)}` },
-      ],
-      timeMs: i % 3 === 0 ? 1000 : 2000,
-    }));
-    for (const value of ["common", "common|rare"]) {
-      const kernel = headOf(list);
-      const matchers: Matcher[] = [{ type: "=~", name: "__name__", value }];
-      const expected = matchingSeries(list, matchers);
-      assert.deepEqual([...finish(selectRefs(kernel.reader, compileAll(matchers)))], expected);
-      const work = selectRefs(kernel.reader, compileAll(matchers));
-      // The pairs, then the first part of the postings.
-      for (let step = 0; step < 2; step++) assert.equal(work.next().done, false);
-      truncate(kernel, 1500, true);
-      const found = [...finish(work)];
-      const isLeft = (ref: number): boolean => ref % 3 !== 0;
-      assert.ok(found.some((ref) => !isLeft(ref)) && found.length < expected.length);
-      assert.deepEqual(found.filter(isLeft), expected.filter(isLeft));
-    }
-  });
-
   it("gives arrays of its own", () => {
     const kernel = headOf([{ labels: [{ name: "a", value: "x" }], timeMs: 1000 }]);
     const refs = finish(
@@ -111,4 +86,29 @@ describe("selectRefs", () => {
     );
     assert.ok(refs.buffer.byteLength < 64);
   });
+});
+
+it("selectRefs reads long postings in steps, also while they are cleaned [slow]", () => {
+  const list: PlainSeries[] = Array.from({ length: 140_000 }, (_, i) => ({
+    labels: [
+      { name: "__name__", value: i % 100 === 0 ? "rare" : "common" },
+      { name: "a", value: `${i % 400}` },
+      { name: "b", value: `${Math.floor(i / 400)}` },
+    ],
+    timeMs: i % 3 === 0 ? 1000 : 2000,
+  }));
+  for (const value of ["common", "common|rare"]) {
+    const kernel = headOf(list);
+    const matchers: Matcher[] = [{ type: "=~", name: "__name__", value }];
+    const expected = matchingSeries(list, matchers);
+    assert.deepEqual([...finish(selectRefs(kernel.reader, compileAll(matchers)))], expected);
+    const work = selectRefs(kernel.reader, compileAll(matchers));
+    // The pairs, then the first part of the postings.
+    for (let step = 0; step < 2; step++) assert.equal(work.next().done, false);
+    truncate(kernel, 1500, true);
+    const found = [...finish(work)];
+    const isLeft = (ref: number): boolean => ref % 3 !== 0;
+    assert.ok(found.some((ref) => !isLeft(ref)) && found.length < expected.length);
+    assert.deepEqual(found.filter(isLeft), expected.filter(isLeft));
+  }
 });

@@ -1,0 +1,36 @@
+/** Orders and divides the end-to-end files by the times that e2e/times.tsv records. */
+import type { FileTime } from "../test/testkit/file-times.ts";
+import { filesOf } from "./areas.ts";
+
+/** A file without a record counts as about the mean. */
+const UNRECORDED = { wallSeconds: 60, cpuSeconds: 25 };
+/** These add a bridge to the host, and Chromium fails its requests when an address changes. So they run before any browser does. */
+const WITH_BRIDGE = filesOf("cluster-partition ruler-partition");
+
+function timesOf(files: readonly string[], recorded: readonly FileTime[]): FileTime[] {
+  return files.map((path) => recorded.find((one) => one.path === path) ?? { path, ...UNRECORDED });
+}
+
+/** The longest start first, so that none of them runs alone at the end. */
+export function inOrder(files: readonly string[], recorded: readonly FileTime[]): string[] {
+  const longest = timesOf(files, recorded)
+    .sort((left, right) => right.wallSeconds - left.wallSeconds)
+    .map(({ path }) => path);
+  return [...new Set([...WITH_BRIDGE.filter((file) => files.includes(file)), ...longest])];
+}
+
+/** Two halves with about the same CPU time, which is what limits a run. */
+export function halves(
+  files: readonly string[],
+  recorded: readonly FileTime[],
+): [string[], string[]] {
+  const first: string[] = [];
+  const second: string[] = [];
+  let leadSeconds = 0;
+  const times = timesOf(files, recorded).sort((left, right) => right.cpuSeconds - left.cpuSeconds);
+  for (const { path, cpuSeconds } of times) {
+    (leadSeconds > 0 ? second : first).push(path);
+    leadSeconds += leadSeconds > 0 ? -cpuSeconds : cpuSeconds;
+  }
+  return [first, second];
+}
