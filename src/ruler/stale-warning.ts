@@ -34,7 +34,7 @@ export async function staleWarning(
     timeMs < latestMs ? `since ${secondText(timeMs)} for tenant ${quoted(tenants[at] ?? "")}` : [],
   );
   if (stops.length === 0) return undefined;
-  return `Muninn has stored nothing ${stops.join(", and ")}, so this alert may be out of date: pushes fail, or no sender reaches Muninn.`;
+  return `Muninn has stored nothing ${stops.join(", and ")}, so this alert may be out of date. Check whether pushes fail, or the senders have stopped.`;
 }
 
 /** Returns Infinity while samples arrive. The ingesters also know of a stop whose failing pushes this process does not see. */

@@ -14,7 +14,7 @@ const TARGET_DOWN = { alert: "TargetDown", expr: "up == 0", annotations: { summa
 
 function textSince(second: number): string {
   const time = secondText(START_MS + second * 1000);
-  return `Muninn has stored nothing since ${time} for tenant "t", so this alert may be out of date: pushes fail, or no sender reaches Muninn.`;
+  return `Muninn has stored nothing since ${time} for tenant "t", so this alert may be out of date. Check whether pushes fail, or the senders have stopped.`;
 }
 
 const CAUSES = {
