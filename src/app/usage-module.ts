@@ -1,4 +1,5 @@
 /** Records which metrics are read, in every process that serves queries or rules. */
+import * as z from "zod";
 import { parseMeta } from "../cluster/members.ts";
 import type { Gossip } from "../gossip/gossip.ts";
 import { isGone } from "../gossip/membership/member.ts";
@@ -11,13 +12,14 @@ const READER_TARGETS = new Set(["all", "querier", "query-frontend", "ruler"]);
 /** Comes right after `cluster`: peers expect a new member in the roster, however long its WAL replay takes. */
 export const usageModule: Module<Parts> = moduleOf<Parts>()(
   "metricUsage",
-  ["bucket", "deletedTenants", "cluster"],
-  ({ machine }, { bucket, deletedTenants, cluster: { gossip } }) => {
+  ["bucket", "deletedTenants", "cluster", "manifest?"],
+  ({ machine }, { bucket, deletedTenants, manifest, cluster: { gossip } }) => {
     const part = new UsageRecorder({
       ...machine,
       logger: machine.logger.child({ component: "metric-usage" }),
       bucket: bucket.bucketFor("metric-usage"),
       deletedTenants,
+      unregistered: manifest?.section("unregistered_reads", z.literal(true)),
       name: () => gossip?.status.nodeName ?? machine.hostName,
       peers: () => (gossip === undefined ? [] : readingPeers(gossip)),
     });

@@ -48,6 +48,8 @@ export interface UsageRecorderDependencies {
   readonly name: () => string;
   /** The other live members that serve queries or rules. */
   readonly peers: () => readonly string[];
+  /** The data directory remembers reads from before the process could enter the roster, where its end would show. */
+  readonly unregistered?: { readonly value: true | undefined; set(value: true | undefined): unknown } | undefined;
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
@@ -103,7 +105,9 @@ export class UsageRecorder {
   /** `tenant` may be federated. */
   record(tenant: string, reads: readonly Read[], source: Source): void {
     if (reads.length === 0) return;
-    const atMs = this.#deps.clock.monotonicMs();
+    const { clock, unregistered } = this.#deps;
+    if (this.#heartbeatMs === -Infinity && !unregistered?.value) unregistered?.set(true);
+    const atMs = clock.monotonicMs();
     const add = (one: string, by: Source): void => {
       if (!this.#recent.add(one, reads, by, atMs)) this.#loss = "too many tenants were queried";
     };
@@ -118,7 +122,8 @@ export class UsageRecorder {
 
   /** Registers before the process serves queries, so that a crash is noticed. */
   async start(): Promise<void> {
-    const { clock, deletedTenants } = this.#deps;
+    const { clock, deletedTenants, unregistered } = this.#deps;
+    if (unregistered?.value) this.#loss = "an earlier run could not reach the bucket";
     const first = this.#round(false).then(() => {
       this.#hasResponded = true;
     });
@@ -253,6 +258,7 @@ export class UsageRecorder {
     if (this.#loss === loss) this.#loss = undefined;
     this.#rosterReadMs = clock.monotonicMs();
     if (isWritten) this.#heartbeatMs = this.#rosterReadMs;
+    if (this.#deps.unregistered?.value) this.#deps.unregistered.set(undefined);
     for (const peer of expected) this.#seen.delete(peer);
   }
 

@@ -37,16 +37,24 @@ export class World {
   readonly deletedTenants: DeletedTenants = new DeletedTenants(this);
   /** The members that gossip shows. */
   readonly live: Set<string> = new Set();
+  readonly #unregistered = new Map<string, { value: true | undefined }>();
   readonly #random = new SeededRandom(1);
 
   async start(name: string, wallOffsetMs = 0): Promise<Member> {
     let isCrashed = false;
+    const disk = this.#unregistered.getOrInsert(name, { value: undefined });
     const recorder = new UsageRecorder({
       bucket: this.bucket,
       deletedTenants: this.deletedTenants,
       logger: this.logger,
       random: this.#random,
       name: () => name,
+      unregistered: {
+        get value() {
+          return disk.value;
+        },
+        set: (value) => (disk.value = value),
+      },
       peers: () => [...this.live].filter((other) => other !== name),
       clock: {
         nowMs: () => this.clock.nowMs() + wallOffsetMs,

@@ -145,6 +145,30 @@ test("a long time without any recorder is a gap", async () => {
   assert.equal(await (await world.start("one")).statuses(NAMES), "unknown unknown");
 });
 
+test("a short run without the bucket is a gap, but only if it was queried", async () => {
+  const world = new World();
+  const runInOutage = async (isQueried: boolean) => {
+    world.bucket.before = () => assert.fail("down");
+    const member = await world.start("one");
+    if (isQueried) member.query("read");
+    await member.stop();
+    world.bucket.before = () => undefined;
+    await world.clock.advance(MINUTE_MS);
+    return await world.start("one");
+  };
+  await (await world.start("one")).stop();
+  const quiet = await runInOutage(false);
+  assert.equal(await quiet.statuses(NAMES), "unused unused");
+  await quiet.stop();
+  const queried = await runInOutage(true);
+  assert.equal(await queried.statuses(NAMES), "unknown unknown");
+  assert.match((await queried.report(NAMES)).doubts.join(), /could not reach the bucket/);
+  await queried.stop();
+  await world.clock.advance(3 * MINUTE_MS);
+  const later = await world.start("one");
+  assert.equal(await later.statuses(NAMES, { unusedForMs: MINUTE_MS }), "unused unused");
+});
+
 test("uses outlast an outage of the bucket, which is logged once", async () => {
   const world = new World();
   const [one, two] = [await world.start("one"), await world.start("two")];
