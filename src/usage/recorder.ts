@@ -49,7 +49,9 @@ export interface UsageRecorderDependencies {
   /** The other live members that serve queries or rules. */
   readonly peers: () => readonly string[];
   /** The data directory remembers reads from before the process could enter the roster, where its end would show. */
-  readonly unregistered?: { readonly value: true | undefined; set(value: true | undefined): unknown } | undefined;
+  readonly unregistered?:
+    | { readonly value: true | undefined; set(value: true | undefined): unknown }
+    | undefined;
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
