@@ -184,5 +184,6 @@ test("a final deletion of 175eaeaa stays final, and its backup is restored with 
   const { body } = await muninn.request("/prometheus/api/v1/query?query=load", {
     tenant: "team-b",
   });
-  assert.match(String(JSON.parse(body).warnings), /backup/);
+  // The time is the backup's `complete_until_ms`.
+  assert.match(String(JSON.parse(body).warnings), /may be missing.* 2027-01-09T19:38:37\.696Z and/);
 });
