@@ -10,6 +10,7 @@ import { resolutionOf } from "../../src/compactor/plan/stream.ts";
 import { planOptionsOf } from "../../src/compactor/policy.ts";
 import { RESOLUTIONS_MS } from "../../src/tsdb/block/block-meta.ts";
 import { LOSSLESS_HINT } from "../../src/tsdb/block/lossless.ts";
+import { SILENT } from "../testkit/loggers.ts";
 import { MemoryFileSystem } from "../testkit/memory-file-system.ts";
 import { OPTIONS, TENANT, type TestTenant, workersOn } from "./fixture.ts";
 
@@ -46,6 +47,7 @@ async function addCopies(tenant: TestTenant, fromMs: number, resolutionMs: numbe
     bucket,
     clock,
     files,
+    logger: SILENT,
     random: new SeededRandom(resolutionMs + metas.length),
     compactionWorkers: { ...workersOn(files), run: (task) => runTask(files, lossy(task as Task)) },
   });

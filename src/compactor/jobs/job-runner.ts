@@ -8,6 +8,7 @@
 import type { Clock } from "../../base/clock.ts";
 import { errorMessage, OpError } from "../../base/errors.ts";
 import type { FileSystem } from "../../base/file-system.ts";
+import type { Logger } from "../../base/logger.ts";
 import { type Layout, removeOwnFiles } from "../../base/own-files.ts";
 import type { Random } from "../../base/random.ts";
 import { newUlid } from "../../base/ulid.ts";
@@ -19,6 +20,7 @@ import type { Bucket } from "../../objstore/bucket.ts";
 import { BLOCK_LAYOUT } from "../../tsdb/block/block-files.ts";
 import type { BlockMeta, BlockOrigin } from "../../tsdb/block/block-meta.ts";
 import { formatBlockMeta } from "../../tsdb/block/format-block-meta.ts";
+import { warnOfConflicts } from "../../tsdb/block/value-conflicts.ts";
 import type { MergeOutput } from "../merge/merge-blocks.ts";
 import {
   type BlockEdits,
@@ -49,6 +51,7 @@ export interface JobRunnerDependencies {
   readonly files: FileSystem;
   readonly clock: Clock;
   readonly random: Random;
+  readonly logger: Logger;
   readonly compactionWorkers: CompactionWorkers;
 }
 
@@ -145,6 +148,7 @@ export class JobRunner {
     };
     const answer = await this.#deps.compactionWorkers.run(task, signal);
     if (!answer.ok) return answer;
+    warnOfConflicts(this.#deps.logger, work.tenant, answer.conflicts);
     const contained = new Set([...(answer.contained ?? []), ...containedByRecord(job, inForce)]);
     const origin = originOf(job, inForce, tombstones, [...contained]);
     // A downsampled block may have older copies of its own resolution.

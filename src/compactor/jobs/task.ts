@@ -15,6 +15,7 @@ import { type LocalBlock, openLocalBlock } from "../../tsdb/block/local-block.ts
 import { isLossless, windowMsOf } from "../../tsdb/block/lossless.ts";
 import { samplesWithoutNaN } from "../../tsdb/block/sample-counts.ts";
 import type { SeriesSource } from "../../tsdb/block/series-source.ts";
+import type { ValueConflicts } from "../../tsdb/block/value-conflicts.ts";
 import { downsample } from "../../tsdb/downsample/downsample.ts";
 import { containsCopy } from "../merge/contains-copy.ts";
 import { expectedDigests, UnsupportedChunksError } from "../merge/expected-digests.ts";
@@ -62,6 +63,7 @@ export interface TaskSuccess {
   readonly blocks: readonly BlockMeta[];
   /** ULIDs of the compared copies that the output contains. */
   readonly contained?: readonly string[];
+  readonly conflicts?: ValueConflicts;
   /** What the copy of an upload lacks. */
   readonly unreadable?: Unreadable;
 }
@@ -84,17 +86,19 @@ export async function runTask(files: FileSystem, task: Task | VerifyTask): Promi
       if (task.copyTo) return { ok: true, ...(await copyReadable(files, task, task.copyTo)) };
       return { ok: true, blocks: [await verifyUpload(files, task)] };
     }
+    const conflicts = { count: 0 };
     return {
       ok: true,
-      blocks: await run(files, task),
+      blocks: await run(files, task, conflicts),
       contained: await containedCopies(files, task),
+      ...(conflicts.count > 0 && { conflicts }),
     };
   } catch (error) {
     return await failureOf(files, error, "verify" in task ? { inputs: [] } : task);
   }
 }
 
-async function run(files: FileSystem, task: Task): Promise<BlockMeta[]> {
+async function run(files: FileSystem, task: Task, conflicts: ValueConflicts): Promise<BlockMeta[]> {
   const open: LocalBlock[] = [];
   try {
     const blocks: Block[] = [];
@@ -107,7 +111,7 @@ async function run(files: FileSystem, task: Task): Promise<BlockMeta[]> {
     }
     checkKinds(task, blocks);
     const edits = editsFor(blocks[0] as Block, task.edits, task.range);
-    return await (task.lossless === true ? copy : merge)(files, task, blocks, edits);
+    return await (task.lossless === true ? copy : merge)(files, task, blocks, edits, conflicts);
   } finally {
     for (const local of open) await local.close();
   }
@@ -133,6 +137,7 @@ async function merge(
   { range, inputs, outputs, downsampleToMs, symbolBytesMax }: Task,
   blocks: readonly Block[],
   edits: SeriesEdits,
+  conflicts: ValueConflicts,
 ): Promise<BlockMeta[]> {
   const downsamples = downsampleToMs > 0;
   const digests = await expectedDigests(blocks, { shardCount: outputs.length, edits, downsamples });
@@ -145,7 +150,7 @@ async function merge(
       isByDay: isLossless(block.meta),
     });
   });
-  const metas = await mergeBlocks(files, sources, outputs, edits, inputs.some(isCut));
+  const metas = await mergeBlocks(files, sources, outputs, edits, inputs.some(isCut), conflicts);
   for (const [i, digest] of digests.entries()) {
     const { directory } = outputs[i] as MergeOutput;
     await verifyWrittenBlock(files, directory, digest, {
@@ -162,6 +167,7 @@ async function copy(
   { inputs, outputs, symbolBytesMax }: Task,
   blocks: readonly Block[],
   edits: SeriesEdits,
+  conflicts: ValueConflicts,
 ): Promise<BlockMeta[]> {
   try {
     const metas = await mergeBlocks(
@@ -170,6 +176,7 @@ async function copy(
       outputs,
       edits,
       inputs.some(isCut),
+      conflicts,
     );
     const directories = outputs.map(({ directory }) => directory);
     await verifyCopies(files, directories, blocks, edits, symbolBytesMax);

@@ -17,6 +17,7 @@ import { isLossless } from "../../tsdb/block/lossless.ts";
 import { ChunkMerger } from "../../tsdb/block/merge-chunks.ts";
 import { ChunkPacker } from "../../tsdb/block/pack-chunks.ts";
 import type { SeriesSource } from "../../tsdb/block/series-source.ts";
+import type { ValueConflicts } from "../../tsdb/block/value-conflicts.ts";
 import { WindowCutter } from "../../tsdb/downsample/cut-windows.ts";
 import { areConsecutive, areReplicas, type ChunkRef, mergedChunks } from "./merge-chunks.ts";
 import { eachSeries } from "./merge-series.ts";
@@ -41,10 +42,11 @@ export async function mergeBlocks(
   outputs: readonly MergeOutput[],
   edits: SeriesEdits,
   hasUnusedSymbols = false,
+  conflicts?: ValueConflicts,
 ): Promise<BlockMeta[]> {
   const shards: Shard[] = [];
   try {
-    const merger = new ChunkMerger();
+    const merger = new ChunkMerger(conflicts);
     let packer: ChunkPacker | undefined;
     for (const { directory, description } of outputs) {
       const writer = await BlockWriter.create(files, directory);

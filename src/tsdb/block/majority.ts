@@ -102,7 +102,7 @@ function hasSamples({ encoding }: EncodedChunk): boolean {
   return isSampleEncoding(encoding) || encoding === CHUNK_ENCODING.raw;
 }
 
-function conflictingTimes(chunks: readonly EncodedChunk[]): readonly number[] {
+export function conflictingTimes(chunks: readonly EncodedChunk[]): readonly number[] {
   if (chunks.length < 2 || !chunks.every(hasSamples)) return [];
   try {
     return (kernel ??= new ChunkKernel()).conflictingTimes(chunks);

@@ -7,9 +7,11 @@ import {
   type ChunkColumns,
   type EncodedSeriesSet,
 } from "../../storage/encoded-series.ts";
-import { describeOpaqueChunk, opaqueEncoding } from "../../storage/opaque-chunks.ts";
+import { describeOpaqueChunk, formatSeries, opaqueEncoding } from "../../storage/opaque-chunks.ts";
 import { checkAddressable } from "../../storage/select-limits.ts";
+import { conflictingTimes } from "./majority.ts";
 import { SampleCodec } from "./sample-codec.ts";
+import type { ValueConflicts } from "./value-conflicts.ts";
 
 export interface MergeOptions {
   /** Inclusive: samples outside of them are left out. */
@@ -29,6 +31,12 @@ export interface MergeOptions {
  */
 export class ChunkMerger {
   readonly #codec = new SampleCodec();
+  readonly #conflicts: ValueConflicts | undefined;
+
+  /** `conflicts` is added to. Without it, values are not compared. */
+  constructor(conflicts?: ValueConflicts) {
+    this.#conflicts = conflicts;
+  }
 
   /** The set itself where nothing is to be done. Series may lose all of their chunks. Throws OpError "corruption" or "unsupported-chunk-encoding". */
   merge(set: EncodedSeriesSet, options: MergeOptions = {}): EncodedSeriesSet {
@@ -87,13 +95,27 @@ export class ChunkMerger {
       const message = `${describeOpaqueChunk(set, opaque)}, which cannot be merged or cut`;
       throw new OpError("unsupported-chunk-encoding", message);
     }
-    const samples = this.#codec.decode(
-      group.map((chunk) => describe(set, chunk, minTimeMs, maxTimeMs)),
-    );
+    const chunks = group.map((chunk) => describe(set, chunk, minTimeMs, maxTimeMs));
+    if (this.#conflicts !== undefined) noteConflicts(this.#conflicts, set, first, chunks);
+    const samples = this.#codec.decode(chunks);
     for (const chunk of this.#codec.encode(samples)) {
       output.add(chunk.minTimeMs, chunk.maxTimeMs, chunk.encoding, chunk.bytes);
     }
   }
+}
+
+function noteConflicts(
+  conflicts: ValueConflicts,
+  set: EncodedSeriesSet,
+  firstChunk: number,
+  chunks: readonly EncodedChunk[],
+): void {
+  const timesMs = conflictingTimes(chunks);
+  const [timeMs] = timesMs;
+  if (timeMs === undefined) return;
+  conflicts.count += new Set(timesMs).size;
+  conflicts.timeMs ??= timeMs;
+  conflicts.series ??= formatSeries(set, set.chunkOffsets.findIndex((at) => at > firstChunk) - 1);
 }
 
 function isClean(

@@ -8,6 +8,7 @@ import type { EncodedSeriesSet } from "../../storage/encoded-series.ts";
 import { BlockDigest } from "../block/block-digest.ts";
 import { ChunkMerger } from "../block/merge-chunks.ts";
 import type { SeriesSource } from "../block/series-source.ts";
+import type { ValueConflicts } from "../block/value-conflicts.ts";
 import { FRAME_HEADER_BYTES, readFrameHeader } from "../head-chunks/format.ts";
 import { type RangeSource, readRanges } from "../head-chunks/range-reader.ts";
 import { countSamples } from "./count-samples.ts";
@@ -43,7 +44,8 @@ export class CutSource implements SeriesSource {
   readonly #table: CutTable;
   readonly #part: CutPart;
   readonly #files: CutFiles;
-  readonly #merger = new ChunkMerger();
+  readonly conflicts: ValueConflicts = { count: 0 };
+  readonly #merger = new ChunkMerger(this.conflicts);
   readonly #onCorruptChunk: (error: CorruptionError) => void;
 
   /** A corrupt chunk is left out unless `onCorruptChunk` throws. */
