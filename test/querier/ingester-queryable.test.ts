@@ -458,6 +458,18 @@ test("late samples: whoever answers, what came to two of three is known", async 
   await assert.rejects(ring.queryable.lateSamples("t"), { code: "too-many-unhealthy-instances" });
 });
 
+test("late samples of any age are unknown after an only replica has left", async () => {
+  const nowMs = ringFixture([]).clock.nowMs();
+  const isIncomplete = async (replicationFactor: number, agoMs: number) => {
+    const members = three([{ changes: { lostDataAtMs: nowMs - agoMs } }]);
+    const { queryable } = ringFixture(members, { ring: { replicationFactor } });
+    return (await queryable.lateSamples("t")).isIncomplete;
+  };
+  assert.equal(await isIncomplete(1, 1000), true);
+  assert.equal(await isIncomplete(1, 25 * 3_600_000), undefined);
+  assert.equal(await isIncomplete(3, 1000), undefined);
+});
+
 test("this process's lack of memory ends a read; an ingester's is made up for by another", async () => {
   const failing = (error: Error): RingFixture => {
     const ring = ringFixture(three());

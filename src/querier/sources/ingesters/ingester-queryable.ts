@@ -64,6 +64,9 @@ export interface IngesterQueryableDependencies {
 /** For the remaining replicas, beyond twice the time that the quorum took. */
 const VOTE_WAIT_MS = 1_000;
 
+/** By then the bucket index lists what a departed ingester has flushed, which invalidates cached results too. */
+const LOSS_INDEXED_MS = 24 * 3_600_000;
+
 interface Read {
   readonly tenant: string;
   /** Mimir's method name, for the metric. */
@@ -151,12 +154,15 @@ export class IngesterQueryable implements IngesterReads {
     const nowMs = this.#deps.clock.nowMs();
     // An ingester that did not respond, or has left, may know of more late samples.
     if (warning !== undefined) return { ...merged, knownSinceMs: nowMs, isIncomplete: true };
-    const { lastLossMs, members } = this.#deps.ring.shard({ tenant, size: 0 });
+    const { lastLossMs, members, minSuccess } = this.#deps.ring.shard({ tenant, size: 0 });
     // So may a single process outside the ring.
     const writtenMs = members.map(({ instance }) =>
       Math.min(nowMs, stateOf(instance).absentDisks?.untilMs ?? -Infinity),
     );
-    return { ...merged, knownSinceMs: maxOf([merged.knownSinceMs, lastLossMs, ...writtenMs]) };
+    const knownSinceMs = maxOf([merged.knownSinceMs, lastLossMs, ...writtenMs]);
+    // An only replica takes its record along, and its samples may have been of any age.
+    const isIncomplete = minSuccess === 1 && lastLossMs > nowMs - LOSS_INDEXED_MS;
+    return { ...merged, knownSinceMs, ...(isIncomplete && { isIncomplete }) };
   }
 
   async #read<Result>(read: Read, call: IngesterCall<Result>): Promise<Results<Result>> {
