@@ -1,5 +1,5 @@
 /** How a distributor learns of series deletions. It may have no bucket, and then asks an ingester. */
-import { readDeletionHistory, readDeletions } from "../blocks/deletions/deletions-store.ts";
+import { readDeletionHistory, readRefusingDeletions } from "../blocks/deletions/deletions-store.ts";
 import type { DeletionChange, SeriesDeletion } from "../blocks/deletions/series-deletions.ts";
 import { DeletionLists } from "../distributor/deletion-lists.ts";
 import { PendingDeletionsAppender } from "../distributor/pending-deletions.ts";
@@ -37,13 +37,16 @@ export const pendingDeletionsModule = moduleOf<Parts>()(
       );
     };
     const own = bucket?.bucketFor("querier");
-    const listsOf = (call: keyof DeletionLister, read: typeof readDeletions): DeletionLists =>
+    const listsOf = (
+      call: keyof DeletionLister,
+      read: typeof readRefusingDeletions,
+    ): DeletionLists =>
       new DeletionLists({
         clock,
         logger: logger.child({ component: "distributor" }),
         read: (tenant) => (own === undefined ? askIngesters(call, tenant) : read(own, tenant)),
       });
-    const pending = listsOf("pendingDeletions", readDeletions);
+    const pending = listsOf("pendingDeletions", readRefusingDeletions);
     const history = listsOf("deletionHistory", readDeletionHistory);
     const learn = (tenant: string, { added = [], ended = [] }: DeletionChange): void => {
       pending.learn(tenant, { added, ended });

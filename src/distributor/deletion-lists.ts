@@ -63,7 +63,7 @@ export class DeletionLists {
     const mayChange = limits.adminApiEnabled || known.hasFailed || known.deletions.length > 0;
     if (clock.monotonicMs() - known.readAtMs >= (mayChange ? refreshPeriodMs : disabledPeriodMs)) {
       this.#known.set(tenant, known);
-      const reading = this.#read(tenant, known);
+      const reading = this.#read(tenant, known, limits);
       // While the bucket is down, a backlog does not wait for each new attempt.
       if (!known.hasFailed) known.waiting = within(clock, WAIT_MS, reading);
     }
@@ -72,11 +72,14 @@ export class DeletionLists {
   }
 
   /** Never rejects: a push does not fail for this. */
-  async #read(tenant: string, known: Known): Promise<void> {
+  async #read(tenant: string, known: Known, limits: Limits): Promise<void> {
     const { clock, logger, read } = this.#deps;
     known.readAtMs = Infinity;
     try {
-      Object.assign(known, this.#inForce(await read(tenant)), { hasFailed: false });
+      // A closed range opens by itself when the out-of-order window has moved past it.
+      const reachMs = clock.nowMs() - limits.outOfOrderTimeWindowMs;
+      const all = (await read(tenant)).filter((one) => !one.isClosed || one.maxTimeMs >= reachMs);
+      Object.assign(known, this.#inForce(all), { hasFailed: false });
     } catch (err) {
       if (!known.hasFailed)
         logger.warn({ user: tenant, err }, "cannot read the series deletions to check late pushes");

@@ -6,9 +6,9 @@ import type { Labels } from "../model/labels.ts";
 import type { Limits } from "../model/limits.ts";
 import type { RejectedSamples } from "../rpc/ingester.ts";
 import { decodeCanonicalLabels } from "../wire/remote-write.ts";
+import { appendWithout } from "../write/append-without.ts";
 import type { Appender } from "../write/appender.ts";
-import { renumbered, selectRows, type WriteBatch } from "../write/batch.ts";
-import { histogramsOf, startAgesOf } from "../write/rows.ts";
+import type { WriteBatch } from "../write/batch.ts";
 import type { DeletionLists } from "./deletion-lists.ts";
 
 export interface PendingDeletionsDependencies {
@@ -38,11 +38,7 @@ export class PendingDeletionsAppender implements Appender {
     const deletions = await pending.of(batch.tenant, limits);
     const { rejected, isRefused } = refusedSamples(batch, deletions);
     if (isRefused === undefined) return await appender.append(batch, limits);
-    const rest = withoutSamples(batch, isRefused);
-    const { sampleOffsets } = rest;
-    const rows = allRows(rest).filter((row) => sampleOffsets[row] !== sampleOffsets[row + 1]);
-    const others = rows.length === 0 ? [] : await appender.append(selectRows(rest, rows), limits);
-    return [...rejected, ...renumbered(others, rows)];
+    return [...rejected, ...(await appendWithout(appender, batch, limits, isRefused))];
   }
 }
 
@@ -94,26 +90,6 @@ function labelsOfRows(batch: WriteBatch): Labels[] {
   return Array.from(rows, (row) =>
     decodeCanonicalLabels(bytes.subarray(offsets[row], offsets[row + 1])),
   );
-}
-
-/** Keeps all rows, so some may be empty. */
-function withoutSamples(batch: WriteBatch, isRefused: Uint8Array): WriteBatch {
-  const isKept = (_: unknown, sample: number): boolean => isRefused[sample] === 0;
-  const kept = Uint32Array.from(isRefused.keys()).filter(isKept);
-  const keptBefore = new Uint32Array(isRefused.length + 1);
-  isRefused.forEach((refused, at) => {
-    keptBefore[at + 1] = (keptBefore[at] ?? 0) + 1 - refused;
-  });
-  // As bits, so that a stale marker keeps its NaN payload.
-  const { buffer, byteOffset, length } = batch.values;
-  return {
-    ...batch,
-    sampleOffsets: batch.sampleOffsets.map((offset) => keptBefore[offset] ?? 0),
-    timestampsMs: batch.timestampsMs.filter(isKept),
-    values: new Float64Array(new BigInt64Array(buffer, byteOffset, length).filter(isKept).buffer),
-    histograms: batch.histograms && histogramsOf(batch.histograms, kept),
-    startAgesMs: batch.startAgesMs && startAgesOf(batch.startAgesMs, kept),
-  };
 }
 
 function allRows({ tokens }: WriteBatch): Uint32Array {

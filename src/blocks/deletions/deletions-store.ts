@@ -1,11 +1,12 @@
 import { Buffer } from "node:buffer";
-import { OpError } from "../../base/errors.ts";
+import { CorruptionError, OpError } from "../../base/errors.ts";
 import type { Bucket } from "../../objstore/bucket.ts";
 import {
   type DeletionList,
   decodeDeletions,
   encodeDeletions,
   listWith,
+  SETTLING_MS,
   type SeriesDeletion,
   seriesDeletionsFile,
 } from "./series-deletions.ts";
@@ -57,6 +58,22 @@ export async function readFinishedDeletions(
   return (await readList(bucket, finishedFile(tenant), signal)).deletions;
 }
 
+/** Those into whose range no sample may be pushed: the pending and the closed ones. */
+export async function readRefusingDeletions(
+  bucket: Bucket,
+  tenant: string,
+  signal?: AbortSignal,
+): Promise<readonly SeriesDeletion[]> {
+  const { deletions, lastRequestedAtMs } = await readDeletionList(bucket, tenant, signal);
+  if (lastRequestedAtMs === 0) return deletions;
+  const finished = await readFinishedDeletions(bucket, tenant, signal).catch((error: unknown) => {
+    // A corrupt history must not lift the pending requests. The compactor reports it.
+    if (error instanceof CorruptionError) return [];
+    throw error;
+  });
+  return [...deletions, ...finished.filter(({ isClosed }) => isClosed)];
+}
+
 export interface PastDeletion extends SeriesDeletion {
   /** Applies to samples written before this time. Infinity while it is pending. */
   readonly inForceUntilMs: number;
@@ -101,13 +118,27 @@ export async function finishDeletions(
     all.filter(({ id }) => !ids.has(id));
   await changeList(bucket, finishedFile(tenant), (all) => {
     let bytes = 0;
-    const added = finished.map((one) => ({ ...one, requestedAtMs: nowMs, isFinal: false }));
+    const added = finished.map((one) => ({
+      ...one,
+      requestedAtMs: nowMs,
+      isFinal: false,
+      // Only an operator ends a request earlier, in order to write its range again.
+      isClosed: one.requestedAtMs + SETTLING_MS <= nowMs,
+    }));
     return [...added, ...others(all)].filter((one) => {
       bytes += Buffer.byteLength(JSON.stringify(one));
       return bytes <= FINISHED_MAX_BYTES;
     });
   });
   await changeDeletions(bucket, tenant, others);
+}
+
+/** Lets pushes into the range of a finished deletion again. */
+export async function reopenDeletion(bucket: Bucket, tenant: string, id: string): Promise<void> {
+  const changes = (one: SeriesDeletion): boolean => one.id === id && one.isClosed === true;
+  await changeList(bucket, finishedFile(tenant), (all) =>
+    all.some(changes) ? all.map((one) => (changes(one) ? { ...one, isClosed: false } : one)) : all,
+  );
 }
 
 function finishedFile(tenant: string): string {

@@ -9,6 +9,8 @@ import { SETTLING_MS, type SeriesDeletion } from "./series-deletions.ts";
 
 /** Why a write is refused, and until when. */
 export function pendingDeletionText(deletion: SeriesDeletion): string {
+  if (deletion.isClosed)
+    return `these samples would bring back what the series deletion ${deletion.id} has deleted; to write its range again, first POST /prometheus/api/v1/admin/tsdb/finish_deletion?id=${deletion.id}`;
   return `the series deletion ${deletion.id} is still active and would delete these samples; write them again after its end, which is ${deletionEndText(deletion)}`;
 }
 

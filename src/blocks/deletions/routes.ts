@@ -18,6 +18,7 @@ import {
   finalizeDeletions,
   readDeletionList,
   readFinishedDeletions,
+  reopenDeletion,
 } from "./deletions-store.ts";
 import type { KnownDeletions } from "./known-deletions.ts";
 import { areWithinSelectorLimits, SELECTOR_LIMITS_TEXT } from "./selector-limits.ts";
@@ -128,7 +129,7 @@ async function deleteSeries(
   );
 }
 
-/** Gives up the undo. Responds with 202 until the request has ended, so that a script can repeat it. */
+/** Gives up the undo, and opens the range to pushes. Responds with 202 until the request has ended, so that a script can repeat it. */
 async function finishDeletion(
   request: FastifyRequest,
   reply: FastifyReply,
@@ -144,6 +145,7 @@ async function finishDeletion(
   if (pending === undefined) {
     if (!(await readFinishedDeletions(bucket, tenant)).some((one) => one.id === id))
       throw badData(`invalid parameter "id": the tenant has no series deletion ${quoteGo(id)}`);
+    await reopenDeletion(bucket, tenant, id);
     deletions.learn(tenant, list);
     return await deps.announce(tenant, { ended: [id] });
   }

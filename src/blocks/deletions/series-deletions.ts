@@ -20,6 +20,8 @@ export interface SeriesDeletion {
   readonly requestedAtMs: number;
   /** It can no longer be abandoned, so ingesters apply it to their disks. */
   readonly isFinal?: boolean;
+  /** It has ended by itself, and pushes into its range are still refused: they may be a backlog of the deleted series. */
+  readonly isClosed?: boolean;
 }
 
 /** What has just changed in a tenant's pending requests. */
@@ -56,6 +58,8 @@ const schema = z.object({
   last_requested_at: time,
   /** IDs. Outside the checksum, so that release 0.4.0 reads the list. */
   final: z.array(z.string()).optional(),
+  /** IDs. Outside the checksum, so that release 0.5.0 reads the list. */
+  closed: z.array(z.string()).optional(),
   /** CRC-32C of the text of `deletions` and `last_requested_at`, in hexadecimal. */
   crc32c: z.string(),
 });
@@ -73,11 +77,13 @@ export function encodeDeletions({ deletions, lastRequestedAtMs }: DeletionList):
     requested_at: deletion.requestedAtMs,
   }));
   const final = deletions.filter(({ isFinal }) => isFinal).map(({ id }) => id);
+  const closed = deletions.filter(({ isClosed }) => isClosed).map(({ id }) => id);
   const json = {
     version: VERSION,
     deletions: rows,
     last_requested_at: lastRequestedAtMs,
     ...(final.length > 0 && { final }),
+    ...(closed.length > 0 && { closed }),
     crc32c: checksum(rows, lastRequestedAtMs),
   };
   return new TextEncoder().encode(JSON.stringify(json));
@@ -104,6 +110,7 @@ export function decodeDeletions(bytes: Uint8Array, file: string): DeletionList {
   }
   const { deletions: rows, crc32c: expected, last_requested_at: lastMs } = parsed.data;
   if (checksum(rows, lastMs) !== expected) throw damaged("wrong checksum");
+  const closed = new Set(parsed.data.closed);
   const deletions = rows.map((row) => ({
     id: row.id,
     selectors: row.selectors,
@@ -111,6 +118,7 @@ export function decodeDeletions(bytes: Uint8Array, file: string): DeletionList {
     maxTimeMs: row.max_time,
     requestedAtMs: row.requested_at,
     ...(parsed.data.final?.includes(row.id) && { isFinal: true }),
+    ...(closed.has(row.id) && { isClosed: true }),
   }));
   return { deletions, lastRequestedAtMs: lastMs };
 }

@@ -30,6 +30,7 @@ export const DELETION_CALLS: Calls<DeletionConfirmer> = {
 
 /** For distributors without a bucket. */
 export interface DeletionLister {
+  /** Also the closed ones. */
   pendingDeletions(tenant: string, signal?: AbortSignal): Promise<readonly SeriesDeletion[]>;
   /** Pending and finished ones. */
   deletionHistory(tenant: string, signal?: AbortSignal): Promise<readonly SeriesDeletion[]>;
@@ -42,6 +43,7 @@ export const SERIES_DELETION = z.object({
   maxTimeMs: z.number(),
   requestedAtMs: z.number(),
   isFinal: z.boolean().default(false),
+  isClosed: z.boolean().exactOptional(),
 });
 
 export const DELETION_LIST_CALLS: Calls<DeletionLister> = {
