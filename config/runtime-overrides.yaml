@@ -8,7 +8,7 @@ overrides:
     max_global_series_per_user: 1000000
   team-b:
     <<: *big
-    out_of_order_time_window: 2d
+    out_of_order_time_window: 30d
   untrusted:
     max_global_series_per_user: 10000
     max_fetched_series_per_query: 5000

@@ -274,7 +274,7 @@ describe("samples", () => {
   });
 
   test("older than the out-of-order window", async () => {
-    const old = await muninn.push(TENANT, [series({ __name__: "good" }, NOW_MS - 13 * 3_600_000)]);
+    const old = await muninn.push(TENANT, [series({ __name__: "good" }, NOW_MS - 15 * 86_400_000)]);
     check(old, 400, /\(err-mimir-sample-timestamp-too-old\)/);
     const inside = await muninn.push(TENANT, [series({ __name__: "good" }, NOW_MS - 1_200_000)]);
     assert.equal(inside.status, 200, inside.body);

@@ -23,7 +23,6 @@ test("late samples are there at once, and after restart, flush, downsampling and
       dataDirectory: join(folder.path, data),
       flags: [
         `-blocks-storage.filesystem.dir=${join(folder.path, "bucket")}`,
-        "-ingester.out-of-order-time-window=7d",
         "-blocks-storage.tsdb.retention-period=2h",
         "-blocks-storage.tsdb.head-compaction-interval=200ms",
         "-blocks-storage.bucket-store.sync-interval=1s",
@@ -54,7 +53,7 @@ test("late samples are there at once, and after restart, flush, downsampling and
   await push(first, [nowMs]);
   await push(first, backlog(1));
   await check(first, "at once");
-  const samples = [{ timestampMs: nowMs - 8 * DAY, value: 1 }];
+  const samples = [{ timestampMs: nowMs - 15 * DAY, value: 1 }];
   const tooOld = await first.push(TENANT, [{ labels: { __name__: "m" }, samples }]);
   assert.match(tooOld.body, /err-mimir-sample-timestamp-too-old/);
   await push(first, backlog(2));

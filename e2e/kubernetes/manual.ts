@@ -39,7 +39,7 @@ export async function commandsOfTheManual(release: Release): Promise<void> {
   assert.equal(decoded(await release.get("secrets/muninn"))["AWS_SECRET_ACCESS_KEY"], "key");
   const files = Object.values((await release.get("configmaps/muninn")).data).join();
   assert.match(files, /compactor_blocks_retention_period: 1y/);
-  assert.match(files, /out_of_order_time_window: 2d/);
+  assert.match(files, /out_of_order_time_window: 30d/);
 
   const installed = uids();
   await change(parse(blocksOf("start/kubernetes.md", "Security", "yaml").join()));

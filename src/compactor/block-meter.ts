@@ -27,6 +27,9 @@ const QUIET_WAITS = 4;
 type Block = DayBlock & { readonly ulid: string; readonly isCopy: boolean };
 type Days = Record<string, StoredDay>;
 
+/** A bill cannot wait for the whole out-of-order window. A later backlog is still counted, and moves `final_since`. */
+const LATE_WAIT_MAX_MS = 12 * 3_600_000;
+
 /** The inputs of a month's last count, and when time alone may change it. */
 interface Counted {
   readonly digest: string;
@@ -55,7 +58,9 @@ export class BlockMeter {
     const today = dayOf(nowMs);
     const [blocks, bytes] = [blocksOf(review), bytesOf(review)];
     const quietMs = QUIET_WAITS * firstLevelWaitMs;
-    const lateMs = review.limits.outOfOrderTimeWindowMs + 2 * (blockRangesMs[0] ?? 0);
+    const lateMs =
+      Math.min(review.limits.outOfOrderTimeWindowMs, LATE_WAIT_MAX_MS) +
+      2 * (blockRangesMs[0] ?? 0);
     const dueOf = (day: string): number => startOf(day) + DAY_MS + lateMs;
     const before = this.#counted.get(tenant);
     const counted = new Map<string, Counted>();

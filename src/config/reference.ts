@@ -13,7 +13,7 @@ const introduction = `# Configuration
      UPDATE=1 node --test test/config/reference.test.ts -->
 
 Muninn reads a YAML file (\`-config.file\`) and flags. Keys, flags and defaults are the same as
-Mimir's where Mimir has them, with exceptions: \`limits.out_of_order_time_window\` is 12h
+Mimir's where Mimir has them, with exceptions: \`limits.out_of_order_time_window\` is 14d
 (Mimir: 0), every local path derives from \`data_dir\`, and [other defaults differ](../migrate/mimir-and-thanos.md#from-mimir),
 as noted below.
 

@@ -19,14 +19,11 @@ import { pause } from "../base/time-slicer.ts";
 import { newUlid } from "../base/ulid.ts";
 import { OUT_OF_ORDER_LABEL } from "../blocks/own-labels.ts";
 import type { LimitsSource } from "../model/limits.ts";
+import { warnOfConflicts } from "../tsdb/block/value-conflicts.ts";
 import type { CutPiece, HeadCut } from "../tsdb/cut/cut-pieces.ts";
+import { rangesOfCut } from "../tsdb/cut/cut-ranges.ts";
 import { pieceBytesMax } from "../tsdb/cut/cut-room.ts";
-import {
-  type CutBlockMeta,
-  type CutJob,
-  type PlannedBlock,
-  rangesOfCut,
-} from "../tsdb/cut/write-cut.ts";
+import type { CutBlockMeta, CutJob, PlannedBlock } from "../tsdb/cut/write-cut.ts";
 import type { Wal } from "../tsdb/wal/wal.ts";
 import type { IngesterMetrics } from "./metrics.ts";
 import type { IngesterOptions } from "./options.ts";
@@ -106,7 +103,8 @@ export class BlockCutter {
       await this.finish(tenant, keepSinceMs);
       const seconds = (clock.monotonicMs() - startMs) / 1000;
       metrics.compactionSeconds.observe(seconds);
-      for (const { ulid, minTimeMs, maxTimeMs, stats, skippedChunks } of metas) {
+      for (const { ulid, minTimeMs, maxTimeMs, stats, skippedChunks, conflicts } of metas) {
+        warnOfConflicts(logger, tenant.name, conflicts);
         if (skippedChunks > 0) {
           logger.error(
             { user: tenant.name, block: ulid, skippedChunks },
@@ -152,7 +150,6 @@ export class BlockCutter {
       const written = await this.#deps.writeCut({
         cut: { ...piece, chunkFiles },
         batchBytes: bytesMax / 6,
-        chunkRangeMs: this.#chunkRangeMs,
         blocks,
         skipsCorruptChunks: this.#skipsCorruptChunks,
       });
@@ -175,9 +172,9 @@ export class BlockCutter {
   ): PlannedBlock[] {
     const { clock, random, limits } = this.#deps;
     const { outOfOrderBlocksExternalLabelEnabled: isLabelled } = limits.forTenant(name);
-    return rangesOfCut(piece, this.#chunkRangeMs).map((minTimeMs) => {
+    return rangesOfCut(piece, this.#chunkRangeMs).map(({ minTimeMs, maxTimeMs: endMs }) => {
       const ulid = newUlid(clock.nowMs(), random);
-      const maxTimeMs = Math.min(minTimeMs + this.#chunkRangeMs, newestMs + 1);
+      const maxTimeMs = Math.min(endMs, newestMs + 1);
       const directory = blocks.unfinishedDirectory(ulid);
       const isOutOfOrder = maxTimeMs <= cutUntilMs;
       const labels = isOutOfOrder && isLabelled ? { [OUT_OF_ORDER_LABEL]: "true" } : {};

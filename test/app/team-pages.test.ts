@@ -210,7 +210,7 @@ test("every link that a team is given opens, and shows nothing of another tenant
     };
     for (const [ageMs, status] of [
       [0, 200],
-      [86_400_000, 400],
+      [15 * 86_400_000, 400],
     ] as const) {
       const body = Buffer.from(
         writeBody(namedSeries(`${name}_metric`, { job: name }, [[clock.nowMs() - ageMs, 1]])),

@@ -246,7 +246,7 @@ test("defaults are Mimir's", () => {
 
 test("defaults that are not Mimir's, each for a reason that its text gives", () => {
   const { limits, ring, memberlist } = defaultConfig();
-  assert.equal(limits.outOfOrderTimeWindowMs, 12 * 3_600_000);
+  assert.equal(limits.outOfOrderTimeWindowMs, 14 * 86_400_000);
   assert.equal(ring.heartbeatPeriodMs, 5000);
   assert.equal(ring.numTokens, 512);
   assert.equal(ring.unregisterOnShutdown, false);

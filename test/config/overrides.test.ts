@@ -221,7 +221,7 @@ test("the page is YAML of all limits, or with diff of the overridden ones", asyn
     overrides: Record<string, Record<string, unknown>>;
   };
   assert.equal(full.overrides["team-a"]?.["ingestion_rate"], 5);
-  assert.equal(full.overrides["team-a"]?.["out_of_order_time_window"], "12h");
+  assert.equal(full.overrides["team-a"]?.["out_of_order_time_window"], "14d");
   await overrides.stop();
 });
 
@@ -248,7 +248,7 @@ test("the examples in config/ load", async () => {
   const { overrides } = await setUp({ "r.yaml": example("runtime-overrides.yaml") });
   await overrides.start();
   assert.equal(overrides.forTenant("team-b").ingestionRate, 100_000);
-  assert.equal(overrides.forTenant("team-b").outOfOrderTimeWindowMs, 172_800_000);
+  assert.equal(overrides.forTenant("team-b").outOfOrderTimeWindowMs, 30 * 86_400_000);
   await overrides.stop();
   for (const name of ["muninn.yaml", "single-tenant.yaml"]) {
     const loaded = await loadConfig({

@@ -61,10 +61,10 @@ test("a thread writes the blocks of a cut, and ends when it is closed [slow]", a
   };
   const wrong = structuredClone(cut);
   wrong.series[0]!.ids[0]!++;
-  await assert.rejects(thread.writeCut({ cut: wrong, chunkRangeMs: RANGE, blocks: [block] }), {
+  await assert.rejects(thread.writeCut({ cut: wrong, blocks: [block] }), {
     code: "block-verification",
   });
-  const [meta] = await thread.writeCut({ cut, chunkRangeMs: RANGE, blocks: [block] });
+  const [meta] = await thread.writeCut({ cut, blocks: [block] });
   await thread.close();
   await chunkFiles.close();
   assert.equal(meta?.stats.numSamples, 600);

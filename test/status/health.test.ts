@@ -168,7 +168,10 @@ test("in a cluster usage is that of all ingesters, and every member lists the re
   await during(clock, distributor.app.start());
   const now = clock.nowMs();
   await during(clock, push(distributor.server, "a", now));
-  assert.equal((await during(clock, push(distributor.server, "a", now - 86_400_000))).status, 400);
+  assert.equal(
+    (await during(clock, push(distributor.server, "a", now - 15 * 86_400_000))).status,
+    400,
+  );
 
   const ofDistributor = await text(distributor, "/ingester/tenants");
   assert.match(ofDistributor, /sample-timestamp-too-old.* a 1 \(no limit\)/);

@@ -147,7 +147,7 @@ export const memberlistOptions = {
     default: "24h",
     min: 1000,
     scope: "cluster",
-    doc: "How long the tombstone of an instance that left a ring or was forgotten is retained. A member that was partitioned for longer may bring the instance back, as unhealthy. (Mimir's default is 5m.)",
+    doc: "How long the tombstone of an instance that left a ring or was forgotten is retained. A member that was partitioned for longer may bring the instance back, as unhealthy. Keep it above the ingesters' local retention, or queries may miss samples after one has left. (Mimir's default is 5m.)",
   }),
   messageHistoryBufferBytes: size({
     yaml: "memberlist.message_history_buffer_bytes",

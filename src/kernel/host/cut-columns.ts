@@ -16,6 +16,8 @@ export interface CutSeries {
   readonly chunkFiles: Uint32Array;
   readonly chunkByteOffsets: Uint32Array;
   readonly chunkByteLengths: Uint32Array;
+  /** 1 for a chunk of out-of-order samples. */
+  readonly chunkIsLate: Uint8Array;
 }
 
 /**
@@ -36,6 +38,7 @@ export function copyCutSeries(
     Reads.CUT_FILES,
     Reads.CUT_BYTE_OFFSETS,
     Reads.CUT_BYTE_LENGTHS,
+    Reads.CUT_IS_LATE,
   ].map(column);
   const bytes = new Uint8Array(columns.reduce((sum, { length }) => sum + length, 0));
   let end = 0;
@@ -55,6 +58,7 @@ export function copyCutSeries(
     chunkFiles: next(Uint32Array),
     chunkByteOffsets: next(Uint32Array),
     chunkByteLengths: next(Uint32Array),
+    chunkIsLate: next(Uint8Array),
   };
 }
 

@@ -31,7 +31,8 @@ export const CUT_FILES: u32 = 4; // u32
 export const CUT_BYTE_OFFSETS: u32 = 5; // u32
 export const CUT_BYTE_LENGTHS: u32 = 6; // u32
 export const CUT_IDS: u32 = 7; // 16 bytes each
-export const CUT_COLUMNS: usize = 8;
+export const CUT_IS_LATE: u32 = 8; // u8
+export const CUT_COLUMNS: usize = 9;
 
 // The result of `census`: four f64, of which the first counts the active series.
 export const CENSUS_HISTOGRAMS: usize = 8;

@@ -70,7 +70,7 @@ export const seriesLimits = {
   outOfOrderTimeWindowMs: duration({
     yaml: "limits.out_of_order_time_window",
     flag: "ingester.out-of-order-time-window",
-    default: "12h",
+    default: "14d",
     basic: true,
     doc: "Out-of-order samples are accepted up to this far behind the tenant's newest sample, not counting rule results. 0 accepts none (which is Mimir's default). The newest sample of a series may be half a block range behind in any case.",
   }),

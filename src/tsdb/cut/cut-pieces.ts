@@ -126,5 +126,6 @@ function copyOf(series: CutSeries, from: number, to: number): CutSeries {
     chunkFiles: series.chunkFiles.slice(first, end),
     chunkByteOffsets: series.chunkByteOffsets.slice(first, end),
     chunkByteLengths: series.chunkByteLengths.slice(first, end),
+    chunkIsLate: series.chunkIsLate.slice(first, end),
   };
 }

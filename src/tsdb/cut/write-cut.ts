@@ -1,5 +1,5 @@
 /**
- * The blocks of a piece of a cut: one for each block range that it has samples of. This is the work of a thread of its own
+ * The blocks of a piece of a cut: one for each range of `cut-ranges.ts`. This is the work of a thread of its own
  * (`cut-worker.ts`); it needs nothing but the disk, and the head goes on meanwhile.
  */
 import { OpError } from "../../base/errors.ts";
@@ -8,6 +8,7 @@ import { freeBytes } from "../../base/free-bytes.ts";
 import { verifyWrittenBlock } from "../block/block-digest.ts";
 import type { BlockMeta } from "../block/block-meta.ts";
 import { writeBlock } from "../block/block-writer.ts";
+import type { ValueConflicts } from "../block/value-conflicts.ts";
 import { sortCutLabels } from "./cut-labels.ts";
 import type { CutPiece, HeadCut } from "./cut-pieces.ts";
 import { type CutTable, joinSlices, sortSeries } from "./cut-series.ts";
@@ -17,7 +18,6 @@ export interface CutJob {
   readonly cut: CutPiece & Pick<HeadCut, "chunkFiles">;
   /** Chunks are read in batches of about this size, at most 64 MiB. */
   readonly batchBytes?: number;
-  readonly chunkRangeMs: number;
   /** One for each block, in the order of time (`rangesOfCut`). */
   readonly blocks: readonly PlannedBlock[];
   /** Leave out head chunks whose checksum is wrong, instead of failing. */
@@ -26,6 +26,7 @@ export interface CutJob {
 
 export interface CutBlockMeta extends BlockMeta {
   readonly skippedChunks: number;
+  readonly conflicts: ValueConflicts;
 }
 
 export interface PlannedBlock {
@@ -39,27 +40,9 @@ export interface PlannedBlock {
   readonly labels: Readonly<Record<string, string>>;
 }
 
-/** The starts of the block ranges that a cut has chunks of, ascending. */
-export function rangesOfCut(cut: CutPiece, chunkRangeMs: number): number[] {
-  const starts = new Set<number>();
-  for (const { chunkMinTimesMs } of cut.series) addRanges(starts, chunkMinTimesMs, chunkRangeMs);
-  return [...starts].sort((a, b) => a - b);
-}
-
-/** Runs on the main thread. As a small function it is optimised within its first calls. */
-function addRanges(starts: Set<number>, timesMs: Float64Array, chunkRangeMs: number): void {
-  let known = Number.NaN;
-  for (let i = 0; i < timesMs.length; i++) {
-    const timeMs = timesMs[i] as number;
-    if (timeMs >= known && timeMs < known + chunkRangeMs) continue;
-    known = Math.floor(timeMs / chunkRangeMs) * chunkRangeMs;
-    starts.add(known);
-  }
-}
-
 /** All blocks are on disk and verified when it resolves. If it fails, whoever asked removes what is there of them. */
 export async function writeCut(job: CutJob, files: FileSystem): Promise<CutBlockMeta[]> {
-  const { cut, chunkRangeMs, blocks } = job;
+  const { cut, blocks } = job;
   const labels = sortCutLabels(cut.pairs);
   // They can be gigabytes, and the job would keep them alive to the end.
   freeBytes(cut.pairs);
@@ -69,7 +52,7 @@ export async function writeCut(job: CutJob, files: FileSystem): Promise<CutBlock
   const metas: CutBlockMeta[] = [];
   let chunksLeft = table.chunkFiles.length;
   for (const block of blocks) {
-    const part = { ...partOf(table, block.minTimeMs, chunkRangeMs), batchBytes: job.batchBytes };
+    const part = { ...partOf(table, block), batchBytes: job.batchBytes };
     chunksLeft -= part.chunks.length;
     let skippedChunks = 0;
     const source = new CutSource(labels, table, part, chunkFiles, (error) => {
@@ -78,7 +61,7 @@ export async function writeCut(job: CutJob, files: FileSystem): Promise<CutBlock
     });
     const meta = await writeBlock(files, block.directory, source, describe(block));
     await verifyWrittenBlock(files, block.directory, source.digest);
-    metas.push({ ...meta, skippedChunks });
+    metas.push({ ...meta, skippedChunks, conflicts: source.conflicts });
   }
   if (chunksLeft !== 0) {
     throw new OpError(
@@ -103,12 +86,12 @@ function describe({ ulid, minTimeMs, maxTimeMs, isOutOfOrder, labels }: PlannedB
   };
 }
 
-/** The chunks that begin in a range, sorted by time, and the series that have them. */
-function partOf(table: CutTable, startMs: number, chunkRangeMs: number): CutPart {
+/** The chunks that begin in a block, sorted by time, and the series that have them. */
+function partOf(table: CutTable, { minTimeMs, maxTimeMs }: PlannedBlock): CutPart {
   const { seriesCount, chunkOffsets, chunkMinTimesMs } = table;
   const isIn = (chunk: number): boolean => {
     const timeMs = chunkMinTimesMs[chunk] as number;
-    return timeMs >= startMs && timeMs < startMs + chunkRangeMs;
+    return timeMs >= minTimeMs && timeMs < maxTimeMs;
   };
   const found = new Uint32Array(seriesCount);
   let count = 0;

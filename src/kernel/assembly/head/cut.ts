@@ -19,6 +19,7 @@ import {
   dropCut,
   FILE,
   markCut,
+  OUT_OF_ORDER_CHUNK,
 } from "./closed-chunks";
 import { entriesBuffer, ENTRY_REMOVE } from "./head";
 import { dropSeries } from "./series-lifecycle";
@@ -36,6 +37,7 @@ import {
   CUT_COLUMNS,
   CUT_FILES,
   CUT_IDS,
+  CUT_IS_LATE,
   CUT_MIN_TIMES,
   CUT_PAIR_IDS,
   CUT_PAIR_OFFSETS,
@@ -142,6 +144,7 @@ function putMarked(record: usize): u32 {
     putU32(cutColumn(CUT_FILES), load<u32>(closed, FILE));
     putU32(cutColumn(CUT_BYTE_OFFSETS), load<u32>(closed, DATA_OFFSET));
     putU32(cutColumn(CUT_BYTE_LENGTHS), closedLength(closed));
+    putU8(cutColumn(CUT_IS_LATE), load<u8>(closed, CHUNK_FLAGS) & OUT_OF_ORDER_CHUNK);
     found++;
   }
   return found;

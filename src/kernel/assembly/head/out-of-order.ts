@@ -7,7 +7,7 @@
  * A buffer holds one type: a sample of the other closes it.
  */
 import { leavesRange } from "./chunk-range";
-import { closeChunk, maxClosedTime, OUT_OF_ORDER_CHUNK, putClosedHistograms } from "./closed-chunks";
+import { CHUNK_FLAGS, CLOSED_BYTES, closeChunk, MAX_TIME, maxClosedTime, OUT_OF_ORDER_CHUNK, putClosedHistograms } from "./closed-chunks";
 import { HEAD_CHUNK_BYTES_MAX } from "../chunk/histogram-write";
 import { fingerprint, isStaleRecord, STALE_SUM, SUM } from "../histogram/record";
 import { encodeLate, keepMessage, lateChunk, lateHistogram, messageBytes, releaseMessages } from "./out-of-order-histograms";
@@ -255,4 +255,16 @@ export function restoreLate(record: usize, source: usize, count: u32): void {
   store<u8>(area, <u8>log2, 1);
   memory.copy(area + OOO_HEADER, source, <usize>count * OOO_SAMPLE);
   store<u32>(record, <u32>area, S.OUT_OF_ORDER);
+}
+
+/** The time of the last late sample before `time`, or -Infinity. A closed chunk that reaches `time` counts as having one just before. */
+export function lateTimeBefore(record: usize, time: i64): f64 {
+  const place = placeOf(record, time);
+  let found: f64 = place == 0 ? -Infinity : <f64>load<i64>(lateSamples(record) + <usize>(place - 1) * OOO_SAMPLE);
+  for (let i: u32 = 0; i < load<u32>(record, S.CLOSED_COUNT); i++) {
+    const closed = <usize>load<u32>(record, S.CLOSED) + <usize>i * CLOSED_BYTES;
+    if (!(load<u8>(closed, CHUNK_FLAGS) & OUT_OF_ORDER_CHUNK) || load<i64>(closed) >= time) continue;
+    found = max<f64>(found, <f64>min<i64>(load<i64>(closed, MAX_TIME), time - 1));
+  }
+  return found;
 }

@@ -10,7 +10,7 @@ import * as H from "../histogram/record";
 import { lateHistogram } from "./out-of-order-histograms";
 import { hasRoom } from "../base/memory";
 import { endsInHistogram, openHistograms } from "./open-histograms";
-import { hasLateHistograms, lateCount, lateSamples, newestLate, newestTime } from "./out-of-order";
+import { hasLateHistograms, lateCount, lateSamples, lateTimeBefore, newestLate, newestTime } from "./out-of-order";
 import { findSeries, ID_HIGH, LAST_DELTA, LAST_TIME, LAST_VALUE, REPLICA_HASH, recordOf, tryRecord } from "./series";
 import { ID_AND_REF_BYTES } from "../../layout/head-reads";
 
@@ -147,4 +147,14 @@ function lastOfChunk(state: usize): usize {
   // The state keeps the hint of the chunk's first sample.
   store<u8>(last, <u8>(<u32>load<u8>(state, HEADER) == HEADER_GAUGE ? H.HINT_GAUGE : H.HINT_UNKNOWN), H.HINT);
   return last;
+}
+
+/** Replaces each of `count` f64 times: see `HeadReader.lateTimesBefore`. */
+export function findLateTimesBefore(ids: usize, times: usize, count: u32): void {
+  for (let i: usize = 0; i < <usize>count; i++) {
+    const ref = findSeries(load<u64>(ids + (i << 4)), load<u64>(ids + (i << 4), 8));
+    const at = times + (i << 3);
+    const time = <i64>load<f64>(at);
+    store<f64>(at, ref < 0 || newestTime(recordOf(ref)) <= time ? NaN : lateTimeBefore(recordOf(ref), time));
+  }
 }
