@@ -6,8 +6,8 @@ import { Batch, type Timing } from "./batch.ts";
 import { type LoadSeries, seriesOf } from "./profile.ts";
 
 /** Prometheus' own default for a remote write request. */
-const SAMPLES_PER_REQUEST = 2000;
-const SEED = 1;
+export const SAMPLES_PER_REQUEST = 2000;
+export const SEED = 1;
 
 export interface LoadOptions {
   readonly profile: string;
