@@ -10,6 +10,7 @@ import type { RemoteReadService } from "../query/service.ts";
 import { expositionType, negotiateExposition } from "../wire/exposition.ts";
 import type { ApiRoute } from "./api-route.ts";
 import type { ApiDependencies } from "./dependencies.ts";
+import { replicaLabelsOf } from "./query-routes.ts";
 import { asQuery } from "./read-routes.ts";
 
 export interface FederateDependencies extends Pick<ApiDependencies, "admission" | "clock"> {
@@ -46,7 +47,8 @@ export function federateRoute(
       }
       const times = { minTimeMs: nowMs - lookbackMs, maxTimeMs: nowMs };
       const questions = selectors.map((matchers) => ({ matchers, ...times }));
-      const request = { questions, acceptedTypes: [], exposition, policy };
+      const replicaLabels = replicaLabelsOf(parameters);
+      const request = { questions, acceptedTypes: [], exposition, policy, replicaLabels };
       const { bytes } = await reader.read(tenant, request, signal, stats);
       return { body: Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length), headers };
     },

@@ -19,6 +19,7 @@ import {
 } from "../wire/remote-read.ts";
 import type { ApiRoute } from "./api-route.ts";
 import type { ApiDependencies } from "./dependencies.ts";
+import { replicaLabelsOf } from "./query-routes.ts";
 
 /** A request holds only matchers. */
 export const READ_REQUEST_BYTES_MAX = 4 * 1024 * 1024;
@@ -50,7 +51,13 @@ export function readRoutes({ reader, admission }: ReadRouteDependencies): readon
           call.request ??= query;
           await inTurn(call.budget, () => admission.checkBlocked(tenant, query));
         }
-        const { format, bytes } = await reader.read(tenant, { ...request, policy }, signal, stats);
+        const replicaLabels = replicaLabelsOf(call.parameters);
+        const { format, bytes } = await reader.read(
+          tenant,
+          { ...request, policy, replicaLabels },
+          signal,
+          stats,
+        );
         const result = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
         assert(format !== "exposition", "a remote read request cannot ask for it");
         return { body: result, headers: HEADERS[format] };

@@ -46,7 +46,8 @@ export function blocksStateDigest(tenant: string, index: BucketIndex, range: Tim
 }
 
 export function deletionsStateDigest(tenant: string, version: string): string {
-  return `${tenant} ${digestOf(version)}`;
+  // The prefix keeps results of 0.5.0's queriers out of the cache, since they may count an HA pair twice.
+  return `${tenant} ${digestOf(`pairs ${version}`)}`;
 }
 
 /** Whether this process has the state that another one reported. */

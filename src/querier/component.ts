@@ -11,6 +11,7 @@ import { federatedLimits } from "../query/tenants.ts";
 import type { Queryable } from "../storage/queryable.ts";
 import { defaultQueryThreads, type openWorkerPool } from "../sys/worker-pool.ts";
 import { type QuerierMetrics, querierMetrics } from "./metrics.ts";
+import { PairTenants } from "./pair-tenants.ts";
 import { Querier } from "./querier.ts";
 import { QueryThreads } from "./query-threads.ts";
 import { RemoteReader } from "./remote-read/remote-reader.ts";
@@ -63,11 +64,13 @@ export class QuerierComponent {
     const gate = this.#newGate();
     this.#metrics = querierMetrics(registry, { gate, threads: this.#threads });
     const source = permittedSeries(mergedQueryable(sources));
+    const pairs = new PairTenants(limits, clock);
     const parts = {
       queryable: new FederatedQueryable({ source, limits, clock }),
       queue: new QueryQueue(this.#options, { gate, clock, metrics: this.#metrics }),
       threads: this.#threads,
-      limits: federatedLimits(limits),
+      limits: federatedLimits(pairs),
+      pairs,
       clock,
       metrics: this.#metrics,
       slicer: dependencies.slicer ?? new TimeSlicer(clock),

@@ -45,6 +45,8 @@ export interface ReadRequest {
   readonly exposition?: Exposition | undefined;
   /** Not of the protocol either. */
   readonly policy?: LabelPolicy | undefined;
+  /** Nor is this. It overrides the tenant's replica labels; empty: no deduplication. */
+  readonly replicaLabels?: readonly string[] | undefined;
 }
 
 export const READ_CONTENT_TYPE = "application/x-streamed-protobuf";

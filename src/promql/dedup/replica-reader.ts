@@ -2,7 +2,7 @@
 
 import { compareText } from "../../base/text-order.ts";
 import type { QueryKernel } from "../../kernel/host/query-kernel.ts";
-import { hasTenantEntries, replicaLabelsFor } from "../../model/replica-labels.ts";
+import { hasTenantEntries, keptOfReplica, replicaLabelsFor } from "../../model/replica-labels.ts";
 import type { EncodedSeriesSet } from "../../storage/encoded-series.ts";
 import { IdIndex, oncePerId } from "../engine/hash-index.ts";
 import type { LabelMapper, LabelSet } from "../engine/label-table.ts";
@@ -160,9 +160,20 @@ function mergeFloats(
 }
 
 function replicaMappers({ set, table }: SetReader, entries: readonly string[]): MappersOf {
+  const keptValues = new Map<string, string>();
   const mappersFor = (tenant: string) => {
     const names = replicaLabelsFor(entries, tenant);
-    return { drop: table.dropping(names), keep: table.keeping(names) };
+    const dropAll = table.dropping(names);
+    const drop = (labels: LabelSet): LabelSet => {
+      let rest = dropAll(labels);
+      if (rest === labels) return rest;
+      for (const name of names) {
+        const kept = keptValues.getOrInsertComputed(table.value(labels, name), keptOfReplica);
+        if (kept !== "") rest = table.with(rest, name, kept);
+      }
+      return rest;
+    };
+    return { drop, keep: table.keeping(names) };
   };
   const shared = mappersFor("");
   if (!hasTenantEntries(entries)) return () => shared;

@@ -26,6 +26,7 @@ import {
   encodeTimeSeries,
   type ReadChunk,
 } from "../../wire/remote-read.ts";
+import { withMergedReplicas } from "./merged-replicas.ts";
 import { exposeNewest } from "./newest-samples.ts";
 
 export interface ReadJob {
@@ -43,6 +44,8 @@ export interface ReadPart {
   readonly set: EncodedSeriesSet;
   readonly minTimeMs: number;
   readonly maxTimeMs: number;
+  /** Series that differ only in these are returned as one. */
+  readonly replicaLabels?: readonly string[];
 }
 
 export type ReadJobResult =
@@ -68,10 +71,15 @@ export function runReadJob(
   job: ReadJob,
   reserve: (totalBytes: number) => void = () => {},
 ): ReadJobResult {
-  const { format, parts, samplesMax } = job;
+  const { format, samplesMax } = job;
   try {
-    for (const part of parts) refuseOpaqueChunks(part);
-    if (typeof format === "object") return exposed(job, format, reserve);
+    for (const part of job.parts) refuseOpaqueChunks(part);
+    const isInstant = typeof format === "object";
+    const parts = job.parts.map((part) => ({
+      ...part,
+      set: withMergedReplicas(part, isInstant, (series) => reserve(decodedBytes(part.set, series))),
+    }));
+    if (isInstant) return exposed({ ...job, parts }, format, reserve);
     if (format === "chunks") {
       reserve(COPIES_OF_CHUNKS * parts.reduce((sum, { set }) => sum + sizeBytesOf(set), 0));
       const frames = new FrameList(reserve);

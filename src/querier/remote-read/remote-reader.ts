@@ -53,8 +53,7 @@ export class RemoteReader {
     }
     const read = (deadline: QueryDeadline): Promise<ReadResult> =>
       this.#deps.slicer.withBudget(tenant, deadline, async (budget) => {
-        stats.fetchedSeries = stats.fetchedChunks = stats.fetchedChunkBytes = 0;
-        const parts = await this.#fetch(tenant, request, limits, { deadline, budget }, stats);
+        const parts = await this.#partsOf(tenant, request, { deadline, budget }, stats);
         const bytes = await this.#encode(tenant, format, parts, { deadline, budget }, stats);
         return { format: typeof format === "object" ? "exposition" : format, bytes };
       });
@@ -63,9 +62,42 @@ export class RemoteReader {
     );
   }
 
+  /** With the labels by which each is to be deduplicated. */
+  async #partsOf(
+    tenant: string,
+    request: ReadRequest,
+    within: { readonly deadline: QueryDeadline; readonly budget: RequestBudget },
+    stats: QueryStats,
+  ): Promise<ReadPart[]> {
+    const { limits, pairs } = this.#deps;
+    const labelsNow = (): readonly string[] =>
+      request.replicaLabels ?? limits.forTenant(tenant).queryReplicaLabels;
+    const fetch = (replicaLabels: readonly string[]): Promise<ReadPart[]> => {
+      stats.fetchedSeries = stats.fetchedChunks = stats.fetchedChunkBytes = 0;
+      return this.#fetch(
+        tenant,
+        { ...request, replicaLabels },
+        limits.forTenant(tenant),
+        within,
+        stats,
+      );
+    };
+    const before = labelsNow();
+    let parts = await fetch(before);
+    pairs?.note(
+      tenant,
+      parts.map(({ set }) => set),
+    );
+    const replicaLabels = labelsNow();
+    // The choice of a replica needs more than the newest samples.
+    if (request.exposition && before.length === 0 && replicaLabels.length > 0)
+      parts = await fetch(replicaLabels);
+    return parts.map((part) => ({ ...part, replicaLabels }));
+  }
+
   async #fetch(
     tenant: string,
-    { questions, exposition, policy }: ReadRequest,
+    { questions, exposition, policy, replicaLabels = [] }: ReadRequest,
     limits: Limits,
     { deadline, budget }: { readonly deadline: QueryDeadline; readonly budget: RequestBudget },
     stats: QueryStats,
@@ -83,7 +115,7 @@ export class RemoteReader {
         ...range,
         matchers,
         policy,
-        ...(exposition !== undefined && { hints: NEWEST_ONLY }),
+        ...(exposition !== undefined && replicaLabels.length === 0 && { hints: NEWEST_ONLY }),
         limits: selectLimits(limits),
         // The protocol has no warnings.
         partial: "refused",

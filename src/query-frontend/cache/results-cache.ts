@@ -119,7 +119,7 @@ export class ResultsCache {
 /** One key per split. */
 export function entryKeys(
   tenant: string,
-  { request, plan, options, window }: PlannedQuery,
+  { request, plan, options, window, limits }: PlannedQuery,
   splits: readonly Split[],
   intervalMs: number,
 ): string[] {
@@ -136,6 +136,8 @@ export function entryKeys(
     lookbackMs: options.lookbackMs,
     subqueryStepMs: options.defaultSubqueryStepMs,
     replicaLabels: options.replicaLabels,
+    // Queriers add the labels of HA pairs by themselves, which those of 0.5.0 do not.
+    findsPairs: request.replicaLabels === undefined && limits.acceptHaSamples,
     resolutions: plan.selectors.map(({ hints }) => hints.resolutionMaxMs),
     bounds: plan.usesBounds ? [startMs, endMs] : [],
     intervalMs,

@@ -11,6 +11,7 @@ import type { KnownDeletions } from "../../../blocks/deletions/known-deletions.t
 import type { MetricMetadata } from "../../../model/exemplars-metadata.ts";
 import type { Labels } from "../../../model/labels.ts";
 import type { LimitsSource } from "../../../model/limits.ts";
+import { allReplicaLabels, withoutReplicas } from "../../../model/replica-labels.ts";
 import type {
   ExemplarMetadataService,
   ExemplarsQuery,
@@ -87,10 +88,11 @@ export class ExemplarMetadataReader implements ExemplarMetadataService {
           { ...own, signal, warn, partial, pushedSinceMs },
           (member, ending) => member.exemplars(tenant, { ...own, exemplarsMax, signal: ending }),
         );
-        const replicaLabels = query.replicaLabels ?? limits.forTenant(tenant).queryReplicaLabels;
+        const replicaLabels = query.replicaLabels ?? allReplicaLabels(limits.forTenant(tenant));
         const shown = (stored: Labels): Labels =>
-          (isFederated(name) ? labelsOfTenant(stored, tenant) : stored).filter(
-            (label) => !replicaLabels.includes(label.name),
+          withoutReplicas(
+            isFederated(name) ? labelsOfTenant(stored, tenant) : stored,
+            replicaLabels,
           );
         await budget.run(
           merge.add(batches, { deleted: await deleted.of(tenant, own, warn), shown }),
