@@ -154,6 +154,7 @@ export const distributorModule = module(
       stop: async () => {
         await otlp.stop();
         part.stop();
+        await part.drain();
       },
     };
   },

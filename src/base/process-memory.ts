@@ -12,6 +12,7 @@ const MEMORY_OWNERS = [
   "cuts",
   "tenants",
   "known-series",
+  "standby-pushes",
   "exemplars-metadata",
   "alerts",
   "rule-groups",

@@ -17,9 +17,16 @@ import type { ExemplarMetadataSink } from "./exemplars-metadata/sink.ts";
 import { HaDedup, type Replica } from "./ha-dedup.ts";
 import { gapRows } from "./ha-tracker/gap-rows.ts";
 import type { RowGroup } from "./ha-tracker/judge-rows.ts";
+import { type StandbyPush, StandbyPushes } from "./ha-tracker/standby-pushes.ts";
 import { type ValidTimes, validTimes } from "./intake-limits.ts";
 import { decodedBytesOf } from "./large-bodies.ts";
-import { inflightMemoryText, instanceLimitText, standbyText, withId } from "./messages.ts";
+import {
+  inflightMemoryText,
+  instanceLimitText,
+  STANDBY_MEMORY_TEXT,
+  standbyText,
+  withId,
+} from "./messages.ts";
 import {
   type DistributorMetrics,
   type DistributorState,
@@ -76,6 +83,8 @@ export interface Rows {
   readonly replicas: ReadonlyMap<number, Replica>;
 }
 
+type Appended = StandbyPush & Pick<Intake, "kept" | "samples">;
+
 const MEMORY_FULL = ["instance-limit", 503] as const;
 /** Its state and its metrics. */
 const TENANT_BYTES = 8 * 1024;
@@ -92,6 +101,7 @@ export class Distributor {
   readonly #decoder: Decoder;
   readonly #batcher: PushBatcher;
   readonly #haDedup: HaDedup;
+  readonly #standbys: StandbyPushes | undefined;
   readonly #rateLimits: RateLimits;
   readonly #tenants = new Tenants((tenant) => {
     this.#decoder.kernel.forgetTenant(tenant);
@@ -109,7 +119,17 @@ export class Distributor {
     this.#inflight = new Inflight(deps.memory?.limitBytes);
     this.#decoder = new Decoder(options, deps, this.memory.quickBytesMax);
     this.#batcher = new PushBatcher(deps.clock);
-    this.#haDedup = new HaDedup(deps.ha, this.#decoder.kernel, deps.clock);
+    this.#standbys =
+      deps.ha &&
+      new StandbyPushes({
+        ...deps.ha,
+        clock: deps.clock,
+        logger: deps.logger,
+        memory: deps.memory,
+        countsOf: (tenant) => this.countsOf(tenant),
+        store: (push, hash) => this.#storeKept(push, hash),
+      });
+    this.#haDedup = new HaDedup(deps.ha, this.#decoder.kernel, deps.clock, this.#standbys);
     this.#rateLimits = new RateLimits(deps, this.#refuse, TICK_MS);
     this.#metrics = newDistributorMetrics(deps.registry, () => this.status());
     deps.memory?.watch("known-series", () => this.#decoder.kernel.memoryBytes);
@@ -187,7 +207,7 @@ export class Distributor {
       if (batched) await batched;
       const decode = (memoryBytes: number): PushOutcome | Promise<PushOutcome> =>
         this.#decoder.decode({ tenant, body, format, memoryBytes }, state, (push) =>
-          this.#decoded(push, state, context),
+          this.#decoded(push, state, context, body.length),
         );
       if (context.memoryBytes !== undefined) return await decode(context.memoryBytes);
       const decodedBytes = decodedBytesOf(body, format);
@@ -209,10 +229,11 @@ export class Distributor {
     push: DecodedPush,
     state: TenantState,
     context: PushContext,
+    bodyBytes: number,
   ): Promise<PushOutcome> {
     this.#count(push, state);
     const store = (kept: KeptRows): Promise<PushOutcome> =>
-      this.#store({ ...push, ...kept }, state, context);
+      this.#store({ ...push, ...kept }, state, context, bodyBytes);
     const kept = this.#haDedup.keptRows(state, push);
     const outcome = await ("then" in kept
       ? kept.then(store, (error: unknown) => this.#failed(error))
@@ -226,13 +247,32 @@ export class Distributor {
     intake: Intake,
     state: TenantState,
     { retryAttempt, freeSamples }: PushContext,
+    bodyBytes: number,
   ): Promise<PushOutcome> {
     const outcome =
       (intake.ahead && this.#refuse("standby", 503, standbyText(intake.ahead), undefined)) ??
       this.#rateLimits.checkSamples(intake, state, retryAttempt, freeSamples) ??
       (await this.#append(intake, state));
-    if (outcome.status <= 400) this.#haDedup.noteDelivered(intake);
+    if (outcome.status > 400) return outcome;
+    if (this.#standbys?.keep(intake, bodyBytes) === false)
+      return this.#refuse(...MEMORY_FULL, STANDBY_MEMORY_TEXT, undefined);
+    this.#haDedup.noteDelivered(intake);
     return outcome;
+  }
+
+  /** A standby's push was admitted and acknowledged before, so no rate limit applies. */
+  async #storeKept(push: StandbyPush, hash: number): Promise<void> {
+    const { seriesCount, values } = push.batch;
+    const all = { ...push, kept: undefined, samples: values.length };
+    const flagged = { replicaHashes: new Uint16Array(seriesCount).fill(hash) };
+    try {
+      const found = await this.#appendGroup(all, { kept: undefined, flagged });
+      const rejected = await this.#fillGaps(all, found);
+      if (rejected.some(mayGetRoom)) throw new OpError("unavailable", "an ingester is full");
+      countRejected(this.countsOf(push.tenant), rejected);
+    } catch (error) {
+      if (!(error instanceof OpError && FINAL_REFUSALS.has(error.code))) throw error;
+    }
   }
 
   /** Samples first, then exemplars and metadata. */
@@ -282,7 +322,7 @@ export class Distributor {
 
   /** Returns the rejections of a failover group that remain. */
   async #fillGaps(
-    intake: Intake,
+    intake: Appended,
     rejected: readonly RejectedSamples[],
   ): Promise<RejectedSamples[]> {
     const { rows: kept, left } = gapRows(rejected, intake.batch);
@@ -290,7 +330,7 @@ export class Distributor {
     return [...left.map((one) => ({ ...one, isFailover: true })), ...late];
   }
 
-  #appendGroup(intake: Intake, { kept, flagged }: RowGroup): Promise<readonly RejectedSamples[]> {
+  #appendGroup(intake: Appended, { kept, flagged }: RowGroup): Promise<readonly RejectedSamples[]> {
     const { batch: whole, report, limits, budget } = intake;
     const appender = flagged
       ? withLaterSamples(this.#deps.appender, intake, this.#options.frameBytesMax)
@@ -390,7 +430,13 @@ export class Distributor {
     this.#ticker = undefined;
   }
 
+  /** Before a shutdown, while the ingesters can still be reached. */
+  async drain(): Promise<void> {
+    await this.#standbys?.drain();
+  }
+
   #tick(): void {
+    this.#standbys?.tick();
     this.#rateLimits.tick();
     this.#ingestionRate.tick(TICK_MS);
     const parts = Math.max(1, Math.round(this.#options.knownSeriesIdleMs / TICK_MS));

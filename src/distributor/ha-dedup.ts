@@ -4,10 +4,23 @@ import { pause } from "../base/time-slicer.ts";
 import { HA_PAIR_REFUSED, type HaPair } from "../kernel/host/ha-pairs.ts";
 import type { IntakeKernel, IntakeRows } from "../kernel/host/intake.ts";
 import type { WritersSource } from "../rpc/writers.ts";
-import type { HaTracker } from "./ha-tracker/ha-tracker.ts";
+import { BACKLOG_MS, type HaTracker } from "./ha-tracker/ha-tracker.ts";
 import { ownExemplars, type StandbyExemplar } from "./ha-tracker/judge-exemplars.ts";
-import { type HaRows, judgeRows, rowGroups, rowsWhere } from "./ha-tracker/judge-rows.ts";
-import { FATE, isReplicaHash, replicaHash, type Sender } from "./ha-tracker/row-fates.ts";
+import {
+  type HaRows,
+  isBetweenScrapes,
+  judgeRows,
+  rowGroups,
+  rowsWhere,
+} from "./ha-tracker/judge-rows.ts";
+import {
+  FATE,
+  type Fate,
+  isReplicaHash,
+  replicaHash,
+  type Sender,
+} from "./ha-tracker/row-fates.ts";
+import type { StandbyPushes } from "./ha-tracker/standby-pushes.ts";
 import { haPairsMax } from "./intake-limits.ts";
 import { addTo } from "./metrics.ts";
 import type { DecodedPush, Intake, KeptRows } from "./push-result.ts";
@@ -15,6 +28,8 @@ import type { TenantState, Tenants } from "./tenants.ts";
 
 /** A tenant's series are checked once more after that: not more often than what a pair needs to be forgotten. */
 const CLEANUPS_PER_NEW_PAIRS = 30;
+/** Of a standby's push: those whose series show whether the elected replica is late. */
+const WITNESS_ROWS_MAX = 256;
 
 export interface Replica {
   readonly name: string;
@@ -43,10 +58,17 @@ export class HaDedup {
   readonly #ha: HaDependencies | undefined;
   readonly #kernel: IntakeKernel;
   readonly #clock: Clock;
+  readonly #standbys: StandbyPushes | undefined;
   #cleanups = 0;
 
   /** Without `ha` all rows are kept. */
-  constructor(ha: HaDependencies | undefined, kernel: IntakeKernel, clock: Clock) {
+  constructor(
+    ha: HaDependencies | undefined,
+    kernel: IntakeKernel,
+    clock: Clock,
+    standbys: StandbyPushes | undefined,
+  ) {
+    this.#standbys = standbys;
     this.#ha = ha;
     this.#kernel = kernel;
     this.#clock = clock;
@@ -81,13 +103,25 @@ export class HaDedup {
       report: { exemplarsAndMetadata },
     } = push;
     const { numbers } = ha;
+    for (const [number, rows] of overdueRows(tracker, push, ha)) {
+      const pair = ha.pairs[number - 1] as HaPair;
+      const overdueMs = tracker.overdueMs(push.tenant, pair, limits) ?? Infinity;
+      // A sender delivers a backlog without pauses.
+      const isLive = this.#clock.nowMs() - (push.report.latestTimeMs ?? 0) < BACKLOG_MS;
+      // A replica that appears after the silence is a successor. One that has been around may just scrape at other moments.
+      const mayBePartner = isLive && tracker.mayKnow(push.tenant, pair);
+      if (!(mayBePartner && (await isBetweenScrapes(batch, rows, overdueMs, writers))))
+        tracker.decide(push.tenant, pair, limits);
+    }
     const { senders, fates } = elect(tracker, push, ha);
     const pairFates = (exemplarsAndMetadata?.exemplars ?? []).map(({ haNumber }) =>
       pairFate(tracker, push, ha, haNumber),
     );
     let ahead: HaPair | undefined;
-    const onWriter = (number: number, writer: number): void => {
+    const takingOver = new Set<PairSender | undefined>();
+    const onWriter = (number: number, writer: number, fate: Fate): void => {
       const sender = senders[number];
+      if (fate === FATE.overlapping && writer !== sender?.hash) takingOver.add(sender);
       if (sender?.isAhead && (writer === sender.electedHash || !isReplicaHash(writer)))
         ahead = sender.pair;
     };
@@ -99,7 +133,12 @@ export class HaDedup {
       onWriter,
       pause: () => pause(this.#clock),
     };
-    await judgeRows(request, writers);
+    const newer = await judgeRows(request, writers);
+    // What the replica sent as a standby goes first, so that its samples arrive in order.
+    for (const sender of senders.filter((one) => one?.isElected || takingOver.has(one))) {
+      const applied = sender && this.#standbys?.takeOver(push, sender.pair);
+      if (applied) await applied;
+    }
     const own = await ownExemplars(
       standbyExemplars(tracker, push, ha, pairFates),
       request,
@@ -142,6 +181,7 @@ export class HaDedup {
       dedupedExemplars: exemplars[FATE.duplicate]?.length ?? 0,
       elected,
       ahead,
+      uncovered: rowsByPair(newer, ha),
     };
   }
 
@@ -160,7 +200,7 @@ export class HaDedup {
       if (pair === undefined) return;
       const replica = byPair.get(pair) ?? {
         name: pair.replica,
-        isStandby: this.#ha?.tracker.decide(tenant, pair, limits) === "drop",
+        isStandby: this.#ha?.tracker.decide(tenant, pair, limits, false) === "drop",
       };
       byPair.set(pair, replica);
       byRow.set(row, replica);
@@ -183,6 +223,31 @@ export class HaDedup {
   }
 }
 
+/** By number: some rows of each standby whose elected replica has been silent for the failover timeout. */
+function overdueRows(
+  tracker: HaTracker,
+  { tenant, limits }: DecodedPush,
+  { numbers, pairs }: HaColumn,
+): [number, Uint32Array][] {
+  const found = new Map<number, number[] | undefined>();
+  forEachRun(numbers, (number, from, to) => {
+    const rows = found.getOrInsertComputed(number, () => {
+      const pair = pairs[number - 1];
+      return pair && tracker.overdueMs(tenant, pair, limits) !== undefined ? [] : undefined;
+    });
+    for (let row = from; rows && row < to && rows.length < WITNESS_ROWS_MAX; row++) rows.push(row);
+  });
+  return [...found].flatMap(([number, rows]) => (rows ? [[number, Uint32Array.from(rows)]] : []));
+}
+
+function rowsByPair(rows: Uint32Array, { numbers, pairs }: HaColumn): Map<HaPair, Uint32Array> {
+  const first = numbers[rows[0] ?? 0] ?? 0;
+  const isOfOne = rows.length > 0 && rows.every((row) => numbers[row] === first);
+  if (isOfOne) return new Map([[pairs[first - 1] as HaPair, rows]]);
+  const groups = Map.groupBy(rows, (row) => pairs[(numbers[row] ?? 0) - 1] as HaPair);
+  return new Map(Array.from(groups, ([pair, own]) => [pair, Uint32Array.from(own)]));
+}
+
 /** By the election alone. */
 function pairFate(
   tracker: HaTracker,
@@ -192,7 +257,7 @@ function pairFate(
 ): number {
   const pair = pairs[number - 1];
   if (pair === undefined) return number === HA_PAIR_REFUSED ? FATE.refused : FATE.plain;
-  const verdict = tracker.decide(tenant, pair, limits);
+  const verdict = tracker.decide(tenant, pair, limits, false);
   return verdict === "accept" ? FATE.plain : verdict === "drop" ? FATE.duplicate : FATE.refused;
 }
 

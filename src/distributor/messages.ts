@@ -274,6 +274,9 @@ export function standbyText({ cluster, replica }: HaPair): string {
   return `the elected replica of the HA cluster '${cut(cluster)}' is delivering a backlog, and has not reached these samples of '${cut(replica)}'; retry, so that a failover loses nothing`;
 }
 
+export const STANDBY_MEMORY_TEXT =
+  "the distributor cannot keep these samples of an HA standby until the elected replica has passed their time, because it is short of memory or is stopping; retry, so that a failover loses nothing";
+
 export function haClustersText(clustersMax: number): string {
   return withLimit(
     `samples were rejected because the tenant has reached its limit of ${clustersMax} HA clusters (or of replicas in them), or the process has no memory for more`,

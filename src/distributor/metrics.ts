@@ -25,6 +25,8 @@ export interface TenantCounts {
   nonHaSamples: number;
   readonly dedupedSamples: Map<string, number>;
   heldStandbyRequests: number;
+  appliedStandbySamples: number;
+  unkeptStandbySamples: number;
   /** By reason, as in the label. */
   readonly discardedSamples: Map<string, number>;
   readonly discardedRequests: Map<string, number>;
@@ -48,6 +50,8 @@ export function newTenantCounts(): TenantCounts {
     latestSampleSeconds: 0,
     nonHaSamples: 0,
     heldStandbyRequests: 0,
+    appliedStandbySamples: 0,
+    unkeptStandbySamples: 0,
     dedupedSamples: new Map(),
     discardedSamples: new Map(),
     discardedRequests: new Map(),
@@ -126,6 +130,16 @@ const TENANT_COUNTERS: readonly (readonly [name: string, field: NumberField, hel
     "muninn_distributor_ha_standby_held_requests_total",
     "heldStandbyRequests",
     "Pushes of an HA standby that got 503 because they were ahead of the elected replica's backlog.",
+  ],
+  [
+    "muninn_distributor_ha_standby_applied_samples_total",
+    "appliedStandbySamples",
+    "Kept samples of an HA standby that were sent to the ingesters later, because the elected replica may have missed their time.",
+  ],
+  [
+    "muninn_distributor_ha_standby_unkept_samples_total",
+    "unkeptStandbySamples",
+    "Samples of an HA standby that could not be kept until the elected replica had passed their time, for lack of memory or ingesters.",
   ],
 ];
 

@@ -66,6 +66,8 @@ export interface KeptRows {
   readonly elected?: readonly HaPair[];
   /** Set if all rows are from standbys, one of which is ahead of the elected replica's backlog of the same series. */
   readonly ahead?: HaPair | undefined;
+  /** Rows of standbys that are left out, though no other replica has reached their time yet. */
+  readonly uncovered?: ReadonlyMap<HaPair, Uint32Array>;
 }
 
 /** A push after HA deduplication. */

@@ -3,6 +3,7 @@ import {
   SPACING_UNIT_MS,
   WRITER,
   WRITER_BYTES,
+  WRITER_HOLE,
   WRITER_SPACINGS,
   WRITER_UNKNOWN,
 } from "../kernel/layout/writers.ts";
@@ -14,7 +15,7 @@ export interface WritersQuery {
   readonly ids: Uint8Array;
   /** The ring token of each row. */
   readonly tokens: Uint32Array;
-  /** By row: its spacings are wanted if the series has no sample after this time. */
+  /** By row: its spacings are wanted if the series has no sample after this time. See also ASKS_HOLE_MS. */
   readonly silentSinceMs: Float64Array;
 }
 
@@ -71,6 +72,11 @@ export class Writers {
   spacingMs(row: number, back: 0 | 1): number {
     const at = WRITER_BYTES * row + WRITER_SPACINGS + 2 * back;
     return SPACING_UNIT_MS * this.#view.getUint16(at, true);
+  }
+
+  /** At the time that was asked about. An ingester of 0.5.0 reports none. */
+  hasHole(row: number): boolean {
+    return this.#view.getUint16(WRITER_BYTES * row + WRITER_HOLE, true) === 1;
   }
 
   /** Takes the entries of a response for these rows (undefined: all) that are newer, or name the writer of the same sample. */

@@ -22,9 +22,10 @@ function newHaFixture(): DistributorFixture {
   return newFixture({}, { ha: true });
 }
 
-test("a pair that sends the same: all is stored once; when one stops, the other takes over without a long gap", async () => {
+test("a pair that sends the same: all is stored once; when one stops, the other takes over without a gap", async () => {
   const { distributor, ingester, clock, metric } = newHaFixture();
   const scrapes: number[] = [];
+  const ofStandby: number[] = [];
   /** A scrape by each of those that run, a little apart, and what became of it. */
   const round = async (replicas: readonly string[]): Promise<string[]> => {
     const kinds: string[] = [];
@@ -38,6 +39,7 @@ test("a pair that sends the same: all is stored once; when one stops, the other 
       const { kind, status } = await distributor.push("t", body);
       assert.equal(status, kind === "stored" ? 200 : 202);
       if (kind === "stored") scrapes.push(timeMs);
+      else if (replicas.length === 1) ofStandby.push(timeMs);
       kinds.push(kind);
     }
     await clock.advance(SCRAPE_MS / 2);
@@ -49,12 +51,17 @@ test("a pair that sends the same: all is stored once; when one stops, the other 
   // a stops.
   while (scrapes.at(-1) === lastOfA) await round(["b"]);
   const gapMs = (scrapes.at(-1) ?? 0) - lastOfA;
-  assert.ok(gapMs >= FAILOVER_MS && gapMs < FAILOVER_MS + SCRAPE_MS, `a gap of ${gapMs} ms`);
+  assert.ok(
+    gapMs >= FAILOVER_MS && gapMs < FAILOVER_MS + SCRAPE_MS,
+    `a failover after ${gapMs} ms`,
+  );
   for (let i = 0; i < 20; i++) assert.deepEqual(await round(["b"]), ["stored"]);
   // a is back.
   for (let i = 0; i < 20; i++)
     assert.deepEqual(await round(["a", "b"]), ["deduplicated", "stored"]);
-  const samples = scrapes.map((timeMs) => [timeMs, timeMs]);
+  // The standby's last scrape of the last common round is after that of a too.
+  const filled = [lastOfA + SCRAPE_MS / 4, ...ofStandby];
+  const samples = [...scrapes, ...filled].sort((a, b) => a - b).map((timeMs) => [timeMs, timeMs]);
   assert.deepEqual(ingester.series("t"), {
     "__name__=m1,cluster=c": samples,
     "__name__=m2,cluster=c": samples,

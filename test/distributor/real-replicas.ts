@@ -1,10 +1,11 @@
 /** A distributor before a ring of real ingesters, on virtual time. */
 import { Registry } from "prom-client";
 import { must } from "../../src/base/assert.ts";
+import type { ProcessMemory } from "../../src/base/process-memory.ts";
 import { localSeriesMax } from "../../src/cluster/ring-shares.ts";
 import { defaultConfig } from "../../src/config/defaults.ts";
 import { Distributor } from "../../src/distributor/distributor.ts";
-import { HaTracker } from "../../src/distributor/ha-tracker/ha-tracker.ts";
+import { type HaStore, HaTracker } from "../../src/distributor/ha-tracker/ha-tracker.ts";
 import { HA_TRACKER_DEFAULTS } from "../../src/distributor/ha-tracker/options.ts";
 import { DISTRIBUTOR_DEFAULTS, type DistributorOptions } from "../../src/distributor/options.ts";
 import type { PushOutcome } from "../../src/distributor/push-outcome.ts";
@@ -49,7 +50,20 @@ export class RealReplicas implements AsyncDisposable {
     this.distributor = this.#newDistributor();
   }
 
-  #newDistributor(storedSinceMs = this.clock.nowMs()): Distributor {
+  /** Running ones that share their elections, as behind a load balancer. */
+  startDistributors(count: number, memory?: ProcessMemory): Distributor[] {
+    const store = newKv(this.clock);
+    return Array.from({ length: count }, () => {
+      const distributor = this.#newDistributor(this.clock.nowMs(), { store, memory });
+      distributor.start();
+      return distributor;
+    });
+  }
+
+  #newDistributor(
+    storedSinceMs = this.clock.nowMs(),
+    shared?: { readonly store: HaStore; readonly memory: ProcessMemory | undefined },
+  ): Distributor {
     const registry = new Registry();
     const ingesters = {
       ring: this.#ring,
@@ -65,12 +79,13 @@ export class RealReplicas implements AsyncDisposable {
       ...ingesters,
       shardSize: () => this.#limits.ingestionTenantShardSize,
     });
-    const deps = { ...this.#base.dependencies, registry };
+    const deps = { ...this.#base.dependencies, registry, memory: shared?.memory };
     const tracker = new HaTracker(HA_TRACKER_DEFAULTS, {
       ...deps,
-      store: newKv(this.clock),
+      store: shared?.store ?? newKv(this.clock),
       storedSinceMs: () => storedSinceMs,
     });
+    if (shared) tracker.start();
     return new Distributor(this.#options, { ...deps, appender, ha: { tracker, writers } });
   }
 

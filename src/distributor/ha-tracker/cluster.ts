@@ -133,7 +133,17 @@ export class Cluster {
       return nowMs - this.#writtenMs >= timeouts.updateTimeoutMs ? "refresh" : "accept";
     }
     this.#note(replica, nowMs);
-    return nowMs - this.#aliveMs >= timeouts.failoverTimeoutMs ? "fail-over" : "drop";
+    return this.overdueMs(replica, timeouts.failoverTimeoutMs, nowMs) === undefined
+      ? "drop"
+      : "fail-over";
+  }
+
+  /** For how long the elected replica has been silent, if this other one could take its place. */
+  overdueMs(replica: string, failoverTimeoutMs: number, nowMs: number): number | undefined {
+    const silentMs = nowMs - this.#aliveMs;
+    return replica !== this.#elected.replica && silentMs >= failoverTimeoutMs
+      ? silentMs
+      : undefined;
   }
 
   #note(replica: string, seenMs: number): void {

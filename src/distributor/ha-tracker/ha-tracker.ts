@@ -4,7 +4,8 @@
  *
  * Everything happens when a request comes: the store answers at once (it is in memory and spreads by gossip), so there is
  * no loop that writes and elects, as Mimir has one, and no time that passes until it does. A failover is the first
- * request of another replica after the failover timeout. Only pairs from which nothing comes any more need a timer.
+ * request of another replica after the failover timeout, unless its series are merely between two scrapes (../ha-dedup.ts).
+ * Only pairs from which nothing comes any more need a timer.
  */
 import type { Registry } from "prom-client";
 import type { Clock, Timer } from "../../base/clock.ts";
@@ -72,7 +73,7 @@ const CLUSTER_BYTES = 3072;
 const CLUSTERS_GRANTED = 16;
 const UPDATE_TIMEOUT_MS_MIN = 1000;
 /** More than a sender takes to batch its samples. */
-const BACKLOG_MS = 2 * 60_000;
+export const BACKLOG_MS = 2 * 60_000;
 
 export class HaTracker {
   readonly #options: HaTrackerOptions;
@@ -123,6 +124,7 @@ export class HaTracker {
     tenant: string,
     { cluster, replica }: { readonly cluster: string; readonly replica: string },
     limits: Limits,
+    mayFailOver = true,
   ): HaVerdict {
     const tracked = this.#tenants.get(tenant)?.get(cluster);
     if (tracked === undefined) return this.#decideFirst(tenant, cluster, replica, limits);
@@ -142,12 +144,25 @@ export class HaTracker {
         );
         break;
       case "fail-over":
+        if (!mayFailOver) return "drop";
         this.#write(tenant, cluster, (now, nowMs) =>
           elect(now, replica, nowMs, this.#timeouts(limits).failoverTimeoutMs),
         );
         break;
     }
     return this.#isElected(tenant, cluster, replica) ? "accept" : "drop";
+  }
+
+  /** For how long the elected replica has been silent, if `decide` would elect this one. */
+  overdueMs(tenant: string, { cluster, replica }: HaPair, limits: Limits): number | undefined {
+    const known = this.#tenants.get(tenant)?.get(cluster)?.cluster;
+    return known?.overdueMs(replica, limits.haTrackerFailoverTimeoutMs, this.#clock.monotonicMs());
+  }
+
+  /** Whether the replica has sent here as a standby, or may have been elected before. */
+  mayKnow(tenant: string, { cluster, replica }: HaPair): boolean {
+    const known = this.#tenants.get(tenant)?.get(cluster)?.cluster;
+    return known !== undefined && (known.others.has(replica) || known.elected.electedChanges > 0);
   }
 
   /** Notes samples of the elected replica. Returns the time up to which they may overlap those of an earlier one, if there was one. */

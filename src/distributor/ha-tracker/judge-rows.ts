@@ -6,9 +6,11 @@ import {
   FATE,
   type Fate,
   fateOf,
+  intervalMs,
   isSettled,
   type RowTimes,
   type Sender,
+  SILENT_SPACINGS,
   silentSinceMs,
 } from "./row-fates.ts";
 
@@ -26,18 +28,18 @@ export interface HaRows {
   /** By number. Rows of other numbers keep the fate that they have. */
   readonly senders: readonly (Sender | undefined)[];
   readonly fates: Uint8Array;
-  /** Told the writer of each stored series that a standby sends. */
-  readonly onWriter: (number: number, writer: number) => void;
+  /** Told the writer of each stored series that a standby sends, and the row's fate. */
+  readonly onWriter: (number: number, writer: number, fate: Fate) => void;
   /** Between the lookups of a large request. */
   readonly pause: () => Promise<void>;
 }
 
-const LOOKUP_ROWS_MAX = 16_384;
+export const LOOKUP_ROWS_MAX = 16_384;
 /** As an interval: no sample overlaps. */
 const SAME_REPLICA_MS = 1;
 
-/** Sets `fates`. Rejects with an OpError if the sender has to retry. */
-export async function judgeRows(request: HaRows, source: WritersSource): Promise<void> {
+/** Sets `fates`, and returns the duplicates that are newer than their series. Rejects with an OpError if the sender has to retry. */
+export async function judgeRows(request: HaRows, source: WritersSource): Promise<Uint32Array> {
   const { numbers, senders, fates } = request;
   const timesOf = rowTimes(request.batch);
   const all = rowsWhere(numbers.length, (row) => {
@@ -62,14 +64,52 @@ export async function judgeRows(request: HaRows, source: WritersSource): Promise
   }
   keepSeriesWhole(request);
   flagBacklogs(request, all, storedMs);
+  return rowsWhere(
+    fates.length,
+    (row) => fates[row] === FATE.duplicate && timesOf(row).lastMs > (storedMs[row] ?? 0),
+  );
+}
+
+/**
+ * Whether a replica that has been silent for `overdueMs` is merely between two scrapes of these rows' series. Electing the other one
+ * would then store both.
+ */
+export async function isBetweenScrapes(
+  batch: WriteBatch,
+  rows: Uint32Array,
+  overdueMs: number,
+  source: WritersSource,
+): Promise<boolean> {
+  const writers = await source.ofOne(lookupOf(batch, rows, () => Infinity));
+  if (writers === undefined) return false;
+  const timesOf = rowTimes(batch);
+  let isBetween = false;
+  for (const [at, row] of rows.entries()) {
+    const dueMs = SILENT_SPACINGS * intervalMs(writers, at, 0);
+    const silentMs = timesOf(row).lastMs - writers.timeMs(at);
+    if (dueMs === 0 || silentMs <= 0) continue;
+    if (silentMs >= Math.max(dueMs, overdueMs)) return false;
+    isBetween ||= Math.max(silentMs, overdueMs) < dueMs;
+  }
+  return isBetween;
 }
 
 function queryOf({ batch, numbers, senders }: HaRows, rows: Uint32Array): WritersQuery {
+  return lookupOf(batch, rows, (times, row) =>
+    silentSinceMs(senders[numbers[row] ?? 0] as Sender, times),
+  );
+}
+
+export function lookupOf(
+  batch: WriteBatch,
+  rows: Uint32Array,
+  sinceMsOf: (times: RowTimes, row: number) => number,
+): WritersQuery {
   const silent = new Float64Array(rows.length);
   const timesOf = rowTimes(batch);
   for (let at = 0; at < rows.length; at++) {
     const row = rows[at] ?? 0;
-    silent[at] = silentSinceMs(senders[numbers[row] ?? 0] as Sender, timesOf(row));
+    silent[at] = sinceMsOf(timesOf(row), row);
   }
   const isAll = rows.length === batch.seriesCount;
   return {
@@ -98,7 +138,7 @@ function judge(
     fates[row] = fate;
     storedMs[row] = writers.timeMs(at);
     if (!sender.isElected && writers.timeMs(at) > -Infinity)
-      request.onWriter(number, writers.writer(at));
+      request.onWriter(number, writers.writer(at), fate);
     if (!isQuorum && !isSettled(sender, fate, writers, at)) open.push(row);
   }
   return Uint32Array.from(open);
@@ -202,7 +242,7 @@ export function rowsWhere(count: number, isWanted: (row: number) => boolean): Ui
 }
 
 /** The result is valid until the next call. A BigInt for each row would cost more than the rest of the lookup. */
-function rowTimes({ sampleOffsets, timestampsMs }: WriteBatch): (row: number) => RowTimes {
+export function rowTimes({ sampleOffsets, timestampsMs }: WriteBatch): (row: number) => RowTimes {
   const view = new DataView(timestampsMs.buffer, timestampsMs.byteOffset, timestampsMs.byteLength);
   const timeAt = (at: number): number =>
     view.getInt32(8 * at + 4, true) * 2 ** 32 + view.getUint32(8 * at, true);

@@ -40,7 +40,7 @@ const SPACING_DEFAULT_MS = 60_000;
 /** A longer spacing is taken for a gap. */
 const SPACING_MAX_MS = 300_000;
 /** A series is silent after this many spacings, which allows for a late push. */
-const SILENT_SPACINGS = 1.5;
+export const SILENT_SPACINGS = 1.5;
 /** The next scrape of the same replica comes after at least this part of a spacing. */
 const NEXT_SPACINGS = 0.9;
 
@@ -98,9 +98,18 @@ function patienceMs(sender: Sender, writers: Writers, at: number): number {
   // The sample may be this standby's own, and then its next scrape must not be lost.
   if (mayBeOwn(sender, writers, at))
     return NEXT_SPACINGS * Math.min(lastMs, beforeMs || lastMs, SPACING_MAX_MS);
-  // The longer one, since a change of replicas leaves a short spacing.
-  const spacingMs = Math.max(lastMs || SPACING_DEFAULT_MS, beforeMs || SPACING_DEFAULT_MS);
-  return Math.max(sender.failoverTimeoutMs, SILENT_SPACINGS * Math.min(spacingMs, SPACING_MAX_MS));
+  return silenceMs(sender.failoverTimeoutMs, writers, at);
+}
+
+/** After this long without a sample, a series that another replica writes is silent. */
+export function silenceMs(failoverTimeoutMs: number, writers: Writers, at: number): number {
+  return Math.max(failoverTimeoutMs, SILENT_SPACINGS * intervalMs(writers, at));
+}
+
+/** The longer of the last two spacings, since a change of replicas leaves a short one. */
+export function intervalMs(writers: Writers, at: number, unknownMs = SPACING_DEFAULT_MS): number {
+  const [lastMs, beforeMs] = [writers.spacingMs(at, 0), writers.spacingMs(at, 1)];
+  return Math.min(Math.max(lastMs || unknownMs, beforeMs || unknownMs), SPACING_MAX_MS);
 }
 
 export function isReplicaHash(writer: number): boolean {

@@ -3,10 +3,14 @@
  *
  *     0  i64 time of the sample; i64.MIN if there is none     10  u16 spacing before it
  *     8  u16 writer: a replica hash, or one of those below    12  u16 the spacing before that; 0: not known, or not asked for
+ *                                                             14  u16 1: the series has a hole at the time that was asked about
  */
 export const WRITER_BYTES: usize = 16;
 export const WRITER: usize = 8;
 export const WRITER_SPACINGS: usize = 10;
+export const WRITER_HOLE: usize = 14;
+/** Added to a row's time, it asks whether the series has a hole there. */
+export const ASKS_HOLE_MS: f64 = 0.5;
 export const SPACING_UNIT_MS: u32 = 10;
 
 /** Replicas can read a counter in the opposite order of their timestamps only within the duration of a scrape. */

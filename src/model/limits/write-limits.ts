@@ -73,7 +73,7 @@ export const writeLimits = {
     yaml: "limits.accept_ha_samples",
     flag: "distributor.ha-tracker.enable-for-all-users",
     default: true,
-    doc: "Accept samples from only one replica of each Prometheus HA pair: a series that has both labels below is stored without the replica label, from the elected replica of its cluster, or from another one if the elected one does not send it. Requires `distributor.ha_tracker.enable_ha_tracker`. Mimir's default is false.",
+    doc: "Accept samples from only one replica of each Prometheus HA pair: a series that has both labels below is stored without the replica label, from the elected replica of its cluster, or from another one if the elected one does not send it. That requires `distributor.ha_tracker.enable_ha_tracker`. Reads also deduplicate stored series by `__replica__` and `prometheus_replica`. Mimir's default is false.",
   }),
   haClusterLabel: text({
     yaml: "limits.ha_cluster_label",
@@ -114,7 +114,7 @@ export const writeLimits = {
     flag: "distributor.ha-tracker.failover-timeout",
     aliases: ["distributor.ha_tracker.ha_tracker_failover_timeout"],
     default: "30s",
-    doc: "Time without samples from the elected replica before failover to the next replica that sends. Also the least time after which a standby takes over a single series. At least the update timeout plus its maximum jitter plus 1s.",
+    doc: "Time without samples from the elected replica before failover to the next replica that sends, unless its scrapes are further apart. Also the least time after which a standby takes over a single series. At least the update timeout plus its maximum jitter plus 1s.",
   }),
   dropLabels: list({
     yaml: "limits.drop_labels",
