@@ -37,6 +37,7 @@ import { frontend } from "./programs/frontend.ts";
 import { frontendHop } from "./programs/frontend-hop.ts";
 import { fullMember } from "./programs/full-member.ts";
 import { gossipConvergence } from "./programs/gossip-convergence.ts";
+import { haPair } from "./programs/ha-pair.ts";
 import { histogramIngest, histogramQuery } from "./programs/histograms.ts";
 import { HOSTILE_READS } from "./programs/hostile-reads.ts";
 import { importBlock } from "./programs/import.ts";
@@ -83,6 +84,7 @@ const PROGRAMS = [
   senders,
   remoteWrite2,
   otlpIngest,
+  haPair,
   histogramIngest,
   histogramQuery,
   paced,

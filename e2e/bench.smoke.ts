@@ -22,6 +22,7 @@ const ROWS: Readonly<Record<string, readonly string[]>> = {
   "ordinary-load": ["ordinary-members", "ordinary-p99", "ordinary-cpu-4", "ordinary-idle"],
   "three-replicas": ["three-ingest", "three-queries"],
   "wal-sync": ["wal-sync-cpu"],
+  "ha-pair": ["ha-pair-cpu", "ha-pair-memory", "ha-failover-missing"],
   "remote-write-2": ["remote-write-2-cpu"],
   otlp: ["otlp-cpu", "otlp-json-cpu"],
   "histogram-ingest": ["histogram-ingest-cpu", "histogram-memory"],

@@ -17,8 +17,17 @@ const CPU = {
   unit: "CPU-s",
 };
 const MEMORY = { id: "ha-pair-memory", what: "Peak memory with that pair", unit: "MiB" };
-const FAILOVER = { id: "ha-failover-cpu", what: "CPU in the 45 s after its elected replica dies", unit: "CPU-s" };
-const MISSING = { id: "ha-failover-missing", what: "Scrapes that are missing after that", unit: "scrapes", budget: 0 };
+const FAILOVER = {
+  id: "ha-failover-cpu",
+  what: "CPU in the 45 s after its elected replica dies",
+  unit: "CPU-s",
+};
+const MISSING = {
+  id: "ha-failover-missing",
+  what: "Scrapes that are missing after that",
+  unit: "scrapes",
+  budget: 0,
+};
 
 export const haPair: BenchProgram = {
   name: "ha-pair",
@@ -44,17 +53,29 @@ export const haPair: BenchProgram = {
           for (const load of loads) {
             const dueMs = beganMs + (round + (load === standby ? 0.5 : 0)) * intervalMs;
             await delay(Math.max(0, dueMs - performance.now()));
-            await send(load, { url: server.writeUrl, tenant: kind.tenant, from: round, to: round + 1 });
+            await send(load, {
+              url: server.writeUrl,
+              tenant: kind.tenant,
+              from: round,
+              to: round + 1,
+            });
           }
         }
         return server.cpuSeconds() - before;
       };
       await run(0, ROUNDS.warm, [elected, standby]);
       const millions = (2 * seriesCount * (ROUNDS.healthy - ROUNDS.warm)) / 1e6;
-      table.add(kind.name, CPU, (await run(ROUNDS.warm, ROUNDS.healthy, [elected, standby])) / millions);
+      table.add(
+        kind.name,
+        CPU,
+        (await run(ROUNDS.warm, ROUNDS.healthy, [elected, standby])) / millions,
+      );
       table.add(kind.name, MEMORY, server.peakResidentBytes() / 2 ** 20);
       table.add(kind.name, FAILOVER, await run(ROUNDS.healthy, ROUNDS.all, [standby]));
-      const answer = await server.api.instant("min(count_over_time(node_cpu_seconds_total[1h]))", Date.now());
+      const answer = await server.api.instant(
+        "min(count_over_time(node_cpu_seconds_total[1h]))",
+        Date.now(),
+      );
       assert.equal(answer.resultType, "vector");
       table.add(kind.name, MISSING, Math.max(0, ROUNDS.all - Number(answer.result[0]?.value[1])));
     }
@@ -68,7 +89,8 @@ function loadOf(replica: string, seriesCount: number, timing: Load["timing"]): L
   });
   const batches = Array.from(
     { length: Math.ceil(seriesCount / SAMPLES_PER_REQUEST) },
-    (_, at) => new Batch(series.slice(at * SAMPLES_PER_REQUEST, (at + 1) * SAMPLES_PER_REQUEST), 1, SEED),
+    (_, at) =>
+      new Batch(series.slice(at * SAMPLES_PER_REQUEST, (at + 1) * SAMPLES_PER_REQUEST), 1, SEED),
   );
   const steps = Array.from({ length: ROUNDS.all }, (_, round) =>
     batches.map((batch) => ({

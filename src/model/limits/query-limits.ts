@@ -229,7 +229,7 @@ export const queryLimits = {
     flag: "querier.replica-labels",
     default: [],
     federated: "replica-labels",
-    doc: "Labels that distinguish the replicas of a Prometheus HA pair. Series that differ only in these are deduplicated into one, from whichever replica has the samples. A request's `replicaLabels[]` takes precedence, and `dedup=false` turns it off.",
+    doc: "Labels that distinguish the replicas of a Prometheus HA pair. Series that differ only in these are deduplicated into one, from whichever replica has the samples. With `accept_ha_samples`, `__replica__` and `prometheus_replica` need not be listed. A request's `replicaLabels[]` takes precedence, and `dedup=false` turns it off.",
   }),
   queryPartialResponse: bool({
     yaml: "limits.query_partial_response",
