@@ -255,7 +255,7 @@ export class Distributor {
       (await this.#append(intake, state));
     if (outcome.status > 400) return outcome;
     if (this.#standbys?.keep(intake, bodyBytes) === false)
-      return this.#refuse(...MEMORY_FULL, STANDBY_MEMORY_TEXT, undefined);
+      return this.#refuse("instance-limit", 503, STANDBY_MEMORY_TEXT, undefined);
     this.#haDedup.noteDelivered(intake);
     return outcome;
   }

@@ -72,7 +72,7 @@ export class RemoteReader {
     const { limits, pairs } = this.#deps;
     const labelsNow = (): readonly string[] =>
       request.replicaLabels ?? limits.forTenant(tenant).queryReplicaLabels;
-    const fetch = (replicaLabels: readonly string[]): Promise<ReadPart[]> => {
+    const read = (replicaLabels: readonly string[]): Promise<ReadPart[]> => {
       stats.fetchedSeries = stats.fetchedChunks = stats.fetchedChunkBytes = 0;
       return this.#fetch(
         tenant,
@@ -83,7 +83,7 @@ export class RemoteReader {
       );
     };
     const before = labelsNow();
-    let parts = await fetch(before);
+    let parts = await read(before);
     pairs?.note(
       tenant,
       parts.map(({ set }) => set),
@@ -91,7 +91,7 @@ export class RemoteReader {
     const replicaLabels = labelsNow();
     // The choice of a replica needs more than the newest samples.
     if (request.exposition && before.length === 0 && replicaLabels.length > 0)
-      parts = await fetch(replicaLabels);
+      parts = await read(replicaLabels);
     return parts.map((part) => ({ ...part, replicaLabels }));
   }
 
