@@ -28,7 +28,8 @@ export interface LifecyclerOptions {
 }
 
 export interface LifecyclerDependencies {
-  readonly ingester: Pick<Ingester, "flush" | "stop" | "status">;
+  readonly ingester: Pick<Ingester, "flush" | "stop" | "status"> &
+    Partial<Pick<Ingester, "localData">>;
   readonly member: RingMember;
   readonly publisher?: ReplicaStatePublisher;
   readonly records?: DiskRecords;
@@ -82,6 +83,7 @@ export class Lifecycler {
     await Promise.all([publisher?.start(), records?.start()]);
     await this.#deps.coverage?.start();
     await member.ready();
+    member.onActive = () => this.#deps.ingester.localData?.shipping?.deletions.doubt();
     void records?.refresh();
     const { minReadyDurationMs } = this.#options;
     if (minReadyDurationMs === 0) return;

@@ -3,7 +3,8 @@
  *
  * A request stays pending, and queries hide its samples, until every ingester has confirmed it. Each disk applies it once and lists
  * its ID in the manifest, so samples that are written into its range afterwards stay. A disk that was restored or was outside the
- * ring may lack the ID of a finished request. Its next start applies that request to the samples that are older than its end.
+ * ring may lack the ID of a finished request. It applies that request to the samples that are older than its end: at its next start,
+ * before its next upload, and when it has rejoined the ring.
  */
 
 import type { Clock } from "../base/clock.ts";
@@ -57,6 +58,8 @@ export class LocalDeletions {
   readonly #applied = new Map<string, AppliedDeletions>();
   /** The tenants whose deletions this process has read. */
   readonly #current = new WeakSet<Tenant>();
+  /** The tenants whose deletions may have finished since then without this ingester. */
+  readonly #doubted = new WeakSet<Tenant>();
   /** For the other tenants: the blocks that were here at the start, each with the time by which it was written. */
   readonly #writtenByMs = new Map<string, number>();
   readonly #changes = new Serial();
@@ -121,15 +124,26 @@ export class LocalDeletions {
     return ids.filter((id) => this.hasApplied(name, id));
   }
 
-  /** Call before an upload. It repeats the read that the start could not do, and does the first one for a new tenant. */
+  /** Call when the ingester has rejoined the ring. No compactor asks one that the ring has forgotten. */
+  doubt(): void {
+    for (const tenant of this.#deps.tenants.allLive()) this.#doubted.add(tenant);
+  }
+
+  isDoubted(name: string): boolean {
+    const tenant = this.#deps.tenants.getLive(name);
+    return tenant !== undefined && this.#doubted.has(tenant);
+  }
+
+  /** Applies the requests that this disk has missed. Call before an upload, and while `isDoubted`. */
   async catchUp(name: string, signal: AbortSignal): Promise<void> {
     const tenant = this.#deps.tenants.getLive(name);
-    if (tenant === undefined || this.#current.has(tenant)) return;
+    if (tenant === undefined) return;
     await this.#update(name, signal).catch((err: unknown) => {
       // A corrupt list must not keep all other samples out of the bucket.
       if (!(err instanceof CorruptionError)) throw err;
       this.#deps.logger.error({ err, user: name }, "cannot apply series deletions to a block");
     });
+    this.#doubted.delete(tenant);
   }
 
   hasApplied(name: string, id: string): boolean {
@@ -193,8 +207,10 @@ export class LocalDeletions {
   ): Promise<ReadonlySet<string>> {
     const { name, head, blocks } = tenant;
     const { minTimeMs = Infinity, maxTimeMs = -Infinity } = head.stats;
+    // What this process has not read before has finished while it ran.
+    const sinceMs = this.#current.has(tenant) ? -Infinity : this.#lastWriteMs;
     const ofHead = due.filter(
-      (one) => one.inForceUntilMs >= this.#lastWriteMs && overlaps(one, { minTimeMs, maxTimeMs }),
+      (one) => one.inForceUntilMs >= sinceMs && overlaps(one, { minTimeMs, maxTimeMs }),
     );
     // Once pushes are accepted, the head may have samples from after a finished request.
     const isDated = isStarting && this.#appliedTo(name).older_blocks === undefined;
@@ -206,13 +222,19 @@ export class LocalDeletions {
     // The account learns of the new tombstones only later.
     const bytesMax = blocks.memoryBytes + (this.#deps.memory?.roomForSeries(name) ?? Infinity);
     for (const block of blocks.metas) {
-      const writtenByMs = this.#writtenByMs.get(block.ulid);
+      // A request that has finished since the last read came after every block that is older than its end.
+      const writtenByMs = this.#current.has(tenant)
+        ? ulidTimeMs(block.ulid)
+        : this.#writtenByMs.get(block.ulid);
       const isProven = olderBlocks?.includes(block.ulid) !== false || this.#uncheckedMs(block.ulid);
       const [pending, finished]: [PastDeletion[], PastDeletion[]] = [[], []];
       for (const one of due) {
         if (!overlaps(one, inclusive(block))) continue;
         const isPending = one.inForceUntilMs === Infinity;
-        if (!isPending && one.inForceUntilMs <= (writtenByMs ?? this.#lastWriteMs)) continue;
+        if (!isPending && one.inForceUntilMs <= (writtenByMs ?? this.#lastWriteMs)) {
+          if (this.#current.has(tenant)) unsure.push(one);
+          continue;
+        }
         if (isPending) pending.push(one);
         else if (isProven && writtenByMs !== undefined) finished.push(one);
         else unsure.push(one);

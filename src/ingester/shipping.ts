@@ -230,7 +230,7 @@ export class Shipping {
       for (let name = queue.pop(); name !== undefined && !isDown; name = queue.pop()) {
         try {
           await this.#verify(name);
-          if (this.#waiting(name).length > 0) {
+          if (this.#waiting(name).length > 0 || this.deletions.isDoubted(name)) {
             await (checked ??= this.#checkBucket());
             await this.deletions.catchUp(name, this.#stopped.signal);
           }

@@ -59,6 +59,8 @@ export class RingMember {
   #timer: Timer | undefined;
   /** The tokens file at the start. */
   earlierTokens: PersistedTokens | undefined;
+  /** Called whenever the instance becomes ACTIVE, which it does again after the ring has forgotten it. */
+  onActive: (() => void) | undefined;
   /** The data directory is a clone of a running instance's. */
   isClone = false;
   /** The announcement that this instance replaces another. */
@@ -372,6 +374,7 @@ export class RingMember {
     if (changed !== undefined) this.#publish(changed);
     // One that finds itself forgotten still gets pushes from distributors that do not know.
     if (wasActive !== this.#lifecycle.isActive) this.#beginRun();
+    if (!wasActive && this.#lifecycle.isActive) this.onActive?.();
     if (this.#lifecycle.isPrepared) this.setState({ awaited: this.#admission.pursue(this.#own) });
     if (this.#lifecycle.isActive) {
       this.#admitting?.stop();

@@ -235,6 +235,30 @@ test("after a start without the bucket, blocks get the deletion before the next 
   assert.ok(world.asksToRepeat);
 });
 
+for (const isUploaded of [false, true]) {
+  test(`a running ingester that was forgotten applies a finished request ${isUploaded ? "when it has rejoined" : "before it uploads"}`, async () => {
+    const world = await new World().start();
+    await world.push("deleted");
+    await world.fixture.flush();
+    if (!isUploaded) {
+      await world.push("cut_in_the_outage");
+      world.setBucketDown(true);
+      await assert.rejects(world.fixture.flush());
+      world.setBucketDown(false);
+    }
+    await world.finishDeletion(world.clock.nowMs() + 1000);
+    await world.clock.advance(2000);
+    await world.push("backfill");
+    if (isUploaded) {
+      world.fixture.ingester.localData.shipping?.deletions.doubt();
+      await world.clock.advance(60_000);
+      assert.deepEqual(Object.keys(await world.fixture.read("a")), ["__name__=backfill"]);
+    }
+    assert.deepEqual(await world.names(), ["backfill"]);
+    assert.ok(world.asksToRepeat, "the backfill cannot be told from a missed sample");
+  });
+}
+
 test("a copy with old modification times keeps a backfill", async () => {
   const world = await new World().start();
   await world.confirmAndFinish(START - HOUR);

@@ -47,6 +47,7 @@ export interface LocalData {
     | (DeletionConfirmer & {
         readonly deletions: {
           hasApplied(tenant: string, id: string): boolean;
+          doubt(): void;
           exclusively(work: () => Promise<void>): Promise<void>;
         };
         distrustUploads(): void;
