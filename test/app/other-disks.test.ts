@@ -108,6 +108,18 @@ test("of two processes, each warns while the other has unflushed samples [slow]"
   }
 });
 
+test("two copies of one disk that run at once warn of each other [slow]", async () => {
+  const { clock, start } = newSite();
+  const original = await start();
+  await original.push();
+  const copies = [original, await start(original.disk.copy())];
+  for (let round = 0; round < 2; round++) {
+    for (const one of copies) await one.push();
+    await clock.advance(POLL_MS);
+  }
+  for (const one of copies) assert.match(await one.warning(), UNFLUSHED);
+});
+
 for (const isNoticed of [true, false]) {
   test(`what another process flushes is read, ${isNoticed ? "after" : "without"} a listing of its record [slow]`, async () => {
     const { clock, start } = newSite();
