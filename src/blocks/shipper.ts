@@ -8,10 +8,12 @@ import { CorruptionError } from "../base/errors.ts";
 import type { FileSystem } from "../base/file-system.ts";
 import type { Logger } from "../base/logger.ts";
 import { unlessMissing } from "../base/own-files.ts";
+import type { BlockRange } from "../base/time-range.ts";
 import type { Bucket } from "../objstore/bucket.ts";
 import type { BlockFile, BlockMeta, ThanosSection } from "../tsdb/block/block-meta.ts";
 import { parseBlockMeta } from "../tsdb/block/block-meta-json.ts";
 import { formatBlockMeta } from "../tsdb/block/format-block-meta.ts";
+import { discardBlockOutput } from "../tsdb/data-remover.ts";
 import { INGESTER, isPartialCut } from "./block-source.ts";
 import { readListedMeta } from "./bucket-index-builder.ts";
 import { deletionEndText } from "./deletions/pending-writes.ts";
@@ -21,6 +23,7 @@ import { CHUNKS_DIRECTORY, INDEX_FILE, isUlid, META_FILE } from "./layout.ts";
 import { withoutOwnLabels } from "./own-labels.ts";
 import { ShippedParts } from "./shipped-parts.ts";
 import { TombstoneShipper } from "./tombstone-shipper.ts";
+import { PART_FOLDER, unshippedRange, writePart } from "./unshipped-part.ts";
 import { uploadBlock } from "./upload-block.ts";
 
 export const SHIPPED_FILE = "thanos.shipper.json";
@@ -115,7 +118,7 @@ export class Shipper {
 
   /**
    * Uploads what is not in the bucket yet, and forgets blocks that are gone. A block that was compacted out of uploaded ones is there
-   * already; one that has more in it goes up whole, and the compactor finds what is there twice. Ends with the first failure, which it throws: later blocks wait, so
+   * already; of one that has more in it, the new time goes up (unshipped-part.ts). Ends with the first failure, which it throws: later blocks wait, so
    * that the bucket has no gap where the blocks have none. Everything done so far is remembered.
    */
   async ship(signal?: AbortSignal): Promise<{ readonly uploaded: number }> {
@@ -144,7 +147,8 @@ export class Shipper {
             for (const parent of parents) kept.add(parent.ulid);
             continue;
           }
-          await this.#upload(meta, signal);
+          const range = unshippedRange(meta, (one) => known.has(one) || kept.has(one));
+          await this.#upload(meta, range, signal);
           uploaded++;
         } else if (meta.compaction.parents?.length === 1) {
           // Prometheus rewrites a single block only to apply its tombstones, which may have come and gone since the last look.
@@ -269,18 +273,25 @@ export class Shipper {
     return bytes === undefined ? undefined : parseBlockMeta(bytes, file);
   }
 
-  async #upload(meta: BlockMeta, signal: AbortSignal | undefined): Promise<void> {
-    const { clock, metrics, logger } = this.#deps;
+  /** `range`: only that part of the block is new. */
+  async #upload(
+    local: BlockMeta,
+    range: BlockRange | undefined,
+    signal: AbortSignal | undefined,
+  ): Promise<void> {
+    const { clock, metrics, logger, files } = this.#deps;
     const { tenant, directory } = this.#options;
-    const { ulid } = meta;
     const startMs = clock.monotonicMs();
+    let meta = local;
     try {
-      await this.#deps.beforeUpload?.(tenant, ulid, meta);
+      await this.#deps.beforeUpload?.(tenant, local.ulid, { ...local, ...range });
+      if (range !== undefined) meta = await this.#partOf(local, range);
       const thanos = await this.#thanosSection(meta);
       const isIngested = this.#options.source === INGESTER && thanos.source === INGESTER;
       const stamp = isIngested ? await readStamp(this.#deps.bucket, tenant, signal) : undefined;
       const metaJson = formatBlockMeta(withStamp({ ...meta, thanos }, stamp));
-      const block = { tenant, ulid, directory: `${directory}/${ulid}`, metaJson };
+      const folder = meta === local ? local.ulid : PART_FOLDER;
+      const block = { tenant, ulid: meta.ulid, directory: `${directory}/${folder}`, metaJson };
       await uploadBlock({ ...block, resolutionMs: thanos.resolutionMs }, this.#deps, signal);
       if (this.#options.source !== INGESTER) {
         await warnOfReturningSeries({ ...block, meta: { ...meta, thanos } }, this.#deps);
@@ -288,12 +299,28 @@ export class Shipper {
     } catch (error) {
       metrics.uploadFailures.inc();
       throw error;
+    } finally {
+      // The next part replaces whatever cannot be removed now.
+      if (range !== undefined)
+        await discardBlockOutput(files, `${directory}/${PART_FOLDER}`).catch(() => undefined);
     }
     this.#deps.afterUpload?.(tenant, meta);
     metrics.uploads.inc();
     metrics.lastUploadSeconds.set(clock.nowMs() / 1000);
     const durationMs = Math.round(clock.monotonicMs() - startMs);
-    logger.info({ user: tenant, block: ulid, durationMs }, "uploaded a block");
+    logger.info({ user: tenant, block: meta.ulid, durationMs }, "uploaded a block");
+  }
+
+  /** The whole block if the part cannot be written, as on a full disk: Prometheus drops its blocks in the end. */
+  async #partOf(meta: BlockMeta, range: BlockRange): Promise<BlockMeta> {
+    const { tenant, directory } = this.#options;
+    return await writePart(this.#deps.files, directory, meta, range).catch((err: unknown) => {
+      this.#deps.logger.warn(
+        { user: tenant, block: meta.ulid, err },
+        "cannot cut the new samples out of a compacted block; uploading all of it",
+      );
+      return meta;
+    });
   }
 
   async #thanosSection({ ulid, thanos }: BlockMeta): Promise<ThanosSection> {

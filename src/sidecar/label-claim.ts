@@ -15,6 +15,7 @@ const claimFile = z.object({
   version: z.literal(1),
   source: z.string(),
   host: z.string(),
+  run: z.string().optional(),
   labels: z.record(z.string(), z.string()),
   claimed_at_ms: z.number(),
   expires_at_ms: z.number(),
@@ -29,6 +30,10 @@ export interface Claimant {
   readonly tenant: string;
   readonly labels: LabelRecord;
   readonly sourceId: string;
+  /** A random ID of this process. */
+  readonly run: string;
+  /** Whether this process has written the claim before. */
+  readonly hasHeld: boolean;
   /** For messages. */
   readonly host: string;
   readonly leaseMs: number;
@@ -44,7 +49,7 @@ export type Standing =
       readonly dataSinceMs: number;
       readonly shippedUntilMs: number;
     }
-  | { readonly kind: "refused"; readonly reason: string };
+  | { readonly kind: "refused"; readonly reason: string; readonly isCopy?: boolean };
 
 interface ClaimDependencies {
   readonly bucket: Bucket;
@@ -67,6 +72,10 @@ export async function claimLabels(
     const found = etag === undefined ? undefined : await readClaim(bucket, key);
     const nowMs = clock.nowMs();
     const isOwn = found?.source === sourceId;
+    if (isOwn && claimant.hasHeld && found.run !== claimant.run && nowMs < found.expires_at_ms) {
+      const reason = `another sidecar, on ${JSON.stringify(found.host)}, runs on this Prometheus' data directory or a copy of it, with the external labels ${labelsText(labels)}. Stop one and restart the other, or remove muninn.sidecar.json from the copy and give it its own global.external_labels`;
+      return { kind: "refused", reason, isCopy: true };
+    }
     const obstacle = found && !isOwn ? await obstacleOf(found, claimant, nowMs) : undefined;
     if (found !== undefined && obstacle !== undefined) {
       const reason = `another Prometheus (sidecar on ${JSON.stringify(found.host)}) has the external labels ${labelsText(labels)} in tenant ${tenant}, and ${obstacle}. Give each Prometheus its own global.external_labels; if this one replaces the other, stop that one's sidecar and delete ${key} in the bucket`;
@@ -82,6 +91,7 @@ export async function claimLabels(
       version: 1,
       source: sourceId,
       host,
+      run: claimant.run,
       labels,
       claimed_at_ms: isOwn ? found.claimed_at_ms : Math.max(nowMs, (found?.claimed_at_ms ?? 0) + 1),
       expires_at_ms: nowMs + leaseMs,

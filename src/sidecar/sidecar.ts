@@ -15,6 +15,7 @@ import type { Registry } from "prom-client";
 import { type Clock, every, type Timer } from "../base/clock.ts";
 import { within } from "../base/deadline.ts";
 import { errorMessage, OpError } from "../base/errors.ts";
+import { randomId } from "../base/random.ts";
 import { TimeSlicer } from "../base/time-slicer.ts";
 import { isPartialCut } from "../blocks/block-source.ts";
 import { Shipper } from "../blocks/shipper.ts";
@@ -25,6 +26,7 @@ import {
   labelSetId,
   type SidecarReads,
   type SidecarSource,
+  shortHash,
   sidecarId,
 } from "../rpc/sidecar.ts";
 import type { SeriesStore } from "../storage/external-labels.ts";
@@ -63,7 +65,9 @@ const NO_LABELS =
 interface Labelled {
   readonly labels: LabelRecord;
   readonly labelSet: string;
-  readonly sourceId: string;
+  /** That of the directory, until another process is found to use it too. */
+  sourceId: string;
+  hasHeld: boolean;
   readonly shipper: Shipper;
   readonly history: LabelHistory;
   /** As Prometheus last said. Until then any name may be shared. */
@@ -83,6 +87,8 @@ export class Sidecar {
   readonly #slicer: TimeSlicer;
   readonly #stopped = new AbortController();
   readonly #timers: Timer[] = [];
+  readonly #run: string;
+  #sourceId: string | undefined;
   #labelled: Labelled | undefined;
   /** As it is in the ring. */
   #source: SidecarSource | undefined;
@@ -95,6 +101,7 @@ export class Sidecar {
     this.tenant = options.tenant;
     this.#options = options;
     this.#deps = deps;
+    this.#run = randomId(deps.random);
     this.#slicer = deps.slicer ?? new TimeSlicer(deps.clock);
     this.#metrics = sidecarMetrics(deps.registry);
     const prometheus = { url: options.prometheusUrl, timeoutMs: PROMETHEUS_TIMEOUT_MS };
@@ -282,11 +289,13 @@ export class Sidecar {
   }
 
   async #claim(labelled: Labelled, uploadsUntilMs: number): Promise<Standing> {
-    const { labels, sourceId, shipper } = labelled;
+    const { labels, sourceId, hasHeld, shipper } = labelled;
     const claimant = {
       tenant: this.tenant,
       labels,
       sourceId,
+      run: this.#run,
+      hasHeld,
       host: this.#deps.hostName,
       leaseMs: Math.max(LEASE_MS_MIN, LEASE_INTERVALS * this.#options.shipIntervalMs),
       shippedUntilMs: () => shipper.shippedUntilMs(),
@@ -295,8 +304,12 @@ export class Sidecar {
         return (await this.#prometheus.labelNames(before)).length > 0;
       },
     };
-    labelled.standing = await claimLabels(claimant, uploadsUntilMs, this.#deps);
-    return labelled.standing;
+    const standing = await claimLabels(claimant, uploadsUntilMs, this.#deps);
+    labelled.standing = standing;
+    if (standing.kind === "held") labelled.hasHeld = true;
+    // As another source it has a ring entry of its own, which makes queries warn.
+    else if (standing.isCopy) labelled.sourceId = shortHash([sourceId, this.#run]);
+    return standing;
   }
 
   async #beforeUpload(labelled: Labelled, block: BlockMeta): Promise<void> {
@@ -327,7 +340,7 @@ export class Sidecar {
     const labelSet = labelSetId(labels);
     if (known?.labelSet === labelSet) return known;
     const { tenant, tsdbDirectory: directory } = this.#options;
-    const sourceId = known?.sourceId ?? (await sourceIdOf(directory, this.#deps));
+    const sourceId = (this.#sourceId ??= await sourceIdOf(directory, this.#deps));
     const history = known?.history ?? (await LabelHistory.open(directory, this.#deps));
     logger.info({ tenant, directory, labels }, "uploading the blocks of a Prometheus");
     if (Object.keys(labels).length === 0) logger.warn({ tenant }, NO_LABELS);
@@ -340,7 +353,15 @@ export class Sidecar {
       },
     );
     const unasked = { sharedNames: Object.keys(labels), standing: undefined, claiming: undefined };
-    const labelled: Labelled = { labels, labelSet, sourceId, shipper, history, ...unasked };
+    const labelled: Labelled = {
+      labels,
+      labelSet,
+      sourceId,
+      hasHeld: false,
+      shipper,
+      history,
+      ...unasked,
+    };
     this.#labelled = labelled;
     return labelled;
   }

@@ -6,89 +6,14 @@ import { decodeBucketIndex, encodeBucketIndex } from "../../src/blocks/bucket-in
 import { readTombstones } from "../../src/blocks/bucket-tombstones.ts";
 import { changeDeletions, finishDeletions } from "../../src/blocks/deletions/deletions-store.ts";
 import { createBucketId } from "../../src/blocks/ingested.ts";
-import { readShipped, Shipper, type ShipperOptions } from "../../src/blocks/shipper.ts";
+import { openRemoteBlock } from "../../src/blocks/remote-block.ts";
+import { readShipped } from "../../src/blocks/shipper.ts";
 import { uploadEnds } from "../../src/blocks/upload-ends.ts";
-import { writeBlock } from "../../src/tsdb/block/block-writer.ts";
 import { formatTombstones } from "../../src/tsdb/block/tombstones.ts";
-import { MemoryLogger } from "../testkit/loggers.ts";
 import { MemoryBucket } from "../testkit/memory-bucket.ts";
-import { MemoryFileSystem } from "../testkit/memory-file-system.ts";
-import { seriesSource } from "../testkit/series-source.ts";
-import { TestClock } from "../testkit/test-clock.ts";
-import { columnsOf } from "../testkit/xor.ts";
+import { readSeriesSet } from "../testkit/read-series-set.ts";
 import { ulid } from "./bucket-fixture.ts";
-
-const DIRECTORY = "/blocks";
-const SHIPPED = `${DIRECTORY}/thanos.shipper.json`;
-
-/** A folder with blocks, and a bucket that they go to. */
-class Port {
-  readonly files = new MemoryFileSystem();
-  readonly bucket = new MemoryBucket();
-  readonly logger = new MemoryLogger();
-  readonly clock = new TestClock();
-  readonly counts = { uploads: 0, failures: 0 };
-
-  async write(
-    index: number,
-    {
-      level = 1,
-      samples = 2,
-      labels = {},
-      source = "",
-      history = {},
-      minTimeMs = 1 - index,
-      maxTimeMs = 10,
-    } = {},
-  ): Promise<void> {
-    const columns = columnsOf(Array.from({ length: samples }, (_, i) => [i + 1, i]));
-    const series = samples === 0 ? [] : [{ labels: { __name__: "m" }, chunks: [{ columns }] }];
-    await writeBlock(this.files, `${DIRECTORY}/${ulid(index)}`, seriesSource(series), {
-      ulid: ulid(index),
-      minTimeMs,
-      maxTimeMs,
-      compaction: { level, sources: [ulid(index)], ...history },
-      thanos: { labels, resolutionMs: 0, source },
-    });
-  }
-
-  shipper(options: Partial<ShipperOptions> = {}, deps = {}): Shipper {
-    const { files, bucket, logger, clock, counts } = this;
-    return new Shipper(
-      { tenant: "t", directory: DIRECTORY, source: "receive", levelMax: 1, ...options },
-      {
-        files,
-        bucket,
-        logger,
-        clock,
-        metrics: {
-          uploads: {
-            inc: () => {
-              counts.uploads++;
-            },
-          },
-          uploadFailures: {
-            inc: () => {
-              counts.failures++;
-            },
-          },
-          lastUploadSeconds: { set: () => undefined },
-        },
-        ...deps,
-      },
-    );
-  }
-
-  async keys(): Promise<string[]> {
-    const keys: string[] = [];
-    for await (const { key } of this.bucket.list("")) keys.push(key);
-    return keys;
-  }
-
-  async shipped(): Promise<unknown> {
-    return JSON.parse(new TextDecoder().decode(await this.files.readFile(SHIPPED)));
-  }
-}
+import { DIRECTORY, Port, SHIPPED } from "./shipper-fixture.ts";
 
 function filesOf(index: number): string[] {
   return ["chunks/000001", "index", "meta.json"].map((path) => `t/${ulid(index)}/${path}`);
@@ -378,6 +303,38 @@ for (const [maxTimeMs, waits] of [
     assert.equal(await ship(), waits ? 1 : 0);
   });
 }
+
+test("of a block that Prometheus has merged with uploaded ones, only the new time goes up", async () => {
+  for (const isDiskFull of [false, true]) {
+    const port = new Port();
+    const options = { source: "sidecar", levelMax: Infinity, labels: { site: "eu" } };
+    await port.write(1, { samples: 4, minTimeMs: 0, maxTimeMs: 5 });
+    await port.shipper(options).ship();
+    await port.files.removeDirectory(`${DIRECTORY}/${ulid(1)}`);
+    const parents = [
+      { ulid: ulid(1), minTimeMs: 0, maxTimeMs: 5 },
+      { ulid: ulid(2), minTimeMs: 5, maxTimeMs: 10 },
+    ];
+    const history = { parents, sources: [ulid(1), ulid(2)] };
+    await port.write(3, { level: 2, samples: 9, history, minTimeMs: 0, source: "sidecar" });
+    port.files.failWrites(({ kind, path }) =>
+      isDiskFull && kind === "write" && path.includes("muninn.upload")
+        ? { code: "ENOSPC" }
+        : undefined,
+    );
+    for (const uploaded of [1, 0])
+      assert.deepEqual(await port.shipper(options).ship(), { uploaded });
+    const { index } = await buildBucketIndex(port.bucket, "t", undefined, { nowMs: 1000 });
+    const part = index.blocks.find((one) => one.ulid !== ulid(1)) ?? assert.fail();
+    const block = await openRemoteBlock(port.bucket, "t", part.ulid);
+    const sets = await Array.fromAsync(block.batches(), (set) => readSeriesSet(set));
+    const timesMs = sets.flatMap((set) => Object.values(set).flat()).map(([timeMs]) => timeMs);
+    assert.deepEqual(timesMs, [...(isDiskFull ? [1, 2, 3, 4] : []), 5, 6, 7, 8, 9]);
+    assert.deepEqual([part.labels, part.source], [{ site: "eu" }, "sidecar"]);
+    assert.deepEqual(block.meta.compaction.sources, isDiskFull ? history.sources : [part.ulid]);
+    assert.deepEqual(await port.files.list(DIRECTORY), [ulid(3), "thanos.shipper.json"]);
+  }
+});
 
 test("a failed upload does not make a sidecar forget the parents of a later block", async () => {
   const port = new Port();

@@ -4,8 +4,7 @@ import { test } from "node:test";
 import { planSidecars } from "../../src/querier/sources/sidecars/sidecar-plan.ts";
 import { sidecarState, sourceOf } from "../../src/replication/sidecar-state.ts";
 import { withState } from "../../src/replication/state.ts";
-import type { KnownSidecar } from "../../src/rpc/sidecar.ts";
-import { labelSetId } from "../../src/rpc/sidecar.ts";
+import { type KnownSidecar, labelSetId, sidecarId } from "../../src/rpc/sidecar.ts";
 import { DIRECTORY, HOUR_MS, newFixture } from "./fixture.ts";
 
 test("blocks go up with the external labels, once, and the list is that of Thanos", async () => {
@@ -94,6 +93,24 @@ for (const yaml of ["scrape_configs: []", "global: {external_labels: {site: nort
     assert.equal(sidecar.refusal, undefined);
   });
 }
+
+test("of two sidecars on copies of one directory, one is refused; a restart is not", async () => {
+  const { clock, published, newSidecar, cut, uploaded } = newFixture();
+  const first = await cut();
+  const [original, copy] = [newSidecar(), newSidecar()];
+  await original.ship();
+  await copy.ship();
+  const ulid = await cut();
+  await assert.rejects(original.ship(), { code: "sidecar-duplicate", message: /or a copy of it/ });
+  const refused = published.at(-1) ?? assert.fail();
+  assert.deepEqual([refused.isRefused, await uploaded()], [true, [first]]);
+  await clock.advance(30_000);
+  await copy.ship();
+  assert.notEqual(sidecarId(published.at(-1) ?? assert.fail()), sidecarId(refused));
+  await assert.rejects(original.ship(), { code: "sidecar-duplicate" });
+  await newSidecar().ship();
+  assert.deepEqual(await uploaded(), [first, ulid]);
+});
 
 test("of two that start at the same moment, one is refused", async () => {
   const first = newFixture();

@@ -1,6 +1,6 @@
 /**
  * Prometheus keeps the series that are deleted from the bucket, and can compact them into a block that has to be uploaded because it
- * also has new samples. Nothing tells them from a backfill, so they stay, and the operator is told.
+ * also has new samples. If the two overlap in time (unshipped-part.ts), nothing tells them from a backfill, so they stay, and the operator is told.
  * A block that is plainly a backfill waits while a deletion of its range is pending. Prometheus drops its blocks in the end, so no
  * fault of these checks but an outage of the bucket may hold up uploads.
  */
