@@ -167,11 +167,14 @@ test("a corrupt block, no match and wrong words are failures that say why", asyn
   assert.match(text, new RegExp(`Left out part of block ${key.split("/")[1]}: .*checksum`));
 });
 
-test("an export from a backup warns of the time that it may lack", async () => {
+test("an export from a restored backup fails over the time that it may lack", async () => {
   const { tenant } = await tenantWith([LINE]);
   const backup = { of: "a", complete_until_ms: START_MS + DAY_MS };
   await writeCopyRecord(tenant.bucket, { version: 1, kind: "copy", source: "a", backup });
-  assert.match((await exported(tenant)).text, /may lack samples after 2026-01-02T00:00:00Z/);
+  const { code, text } = await exported(tenant);
+  assert.equal(code, 1);
+  assert.match(text, /may lack samples after 2026-01-02T00:00:00Z.*bucket adopt/);
+  assert.equal((await exported(tenant, "--no-flush")).code, 0);
   assert.doesNotMatch((await exported(tenant, "--end=2026-01-02T00:00:00Z")).text, /may lack/);
 });
 

@@ -107,11 +107,16 @@ export async function exportTenant(job: ExportJob, machine: CommandMachine): Pro
     omissions.push(`${series.opaqueChunks} chunks that cannot be cut: ${series.firstOpaque}`);
   }
   if (splitter.misdated > 0) omissions.push(`${splitter.misdated} samples from before 1970`);
-  const { backup } = (await readCopyRecord(job.whole)) ?? {};
+  const { backup, kind } = (await readCopyRecord(job.whole)) ?? {};
   if (backup && backup.complete_until_ms <= range.maxTimeMs && !(await readAdoption(job.whole))) {
-    err(
-      `warning: the bucket is from a backup, and may lack samples after ${secondText(backup.complete_until_ms)}; once it is restored, ${ADOPT} accepts that`,
-    );
+    const after = `samples after ${secondText(backup.complete_until_ms)}`;
+    // Whoever exports a backup itself wants no more than it has.
+    if (kind === "backup" || job.flush === undefined)
+      err(`warning: the bucket is from a backup, and may lack ${after}`);
+    else
+      omissions.push(
+        `what a restore has lost: the bucket may lack ${after}; ${ADOPT} accepts that`,
+      );
   }
   const others = (await scratch.files.list(directory)).filter(
     (name) => isUlid(name) && !output.ulids.has(name),
