@@ -15,7 +15,10 @@ const DAEMON_POD = /^prom-agent-.+[bcdfghjklmnpqrstvwxz2456789]{5}$/s;
 
 /** What a deduplicated series keeps of a replica label's value, so that senders which are no pair stay apart. Mostly nothing. */
 export function keptOfReplica(value: string): string {
-  return SHARD_POD.exec(value)?.[1] ?? (DAEMON_POD.test(value) ? value : "");
+  const shard = SHARD_POD.exec(value)?.[1];
+  // The name of the shard's first pod stays the same when a rule stores it and it is read again.
+  if (shard !== undefined) return `${shard}-0`;
+  return DAEMON_POD.test(value) ? value : "";
 }
 
 export function withoutReplicas(labels: Labels, names: readonly string[]): Labels {

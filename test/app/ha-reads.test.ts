@@ -109,7 +109,7 @@ test("the Operator's replicas and those without a cluster count once, and its sh
   assert.deepEqual(await query("sum(rule)"), ["42"]);
   assert.deepEqual(await query("rule"), [
     "rule ns/k8s 30",
-    "rule ns/k8s prometheus-k8s-shard-1 12",
+    "rule ns/k8s prometheus-k8s-shard-1-0 12",
   ]);
   assert.deepEqual(await query("sum(rule)", "&dedup=false"), ["84"]);
   assert.deepEqual(await query("sum(agent)"), ["2"]);
