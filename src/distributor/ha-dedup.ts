@@ -15,7 +15,6 @@ import {
 } from "./ha-tracker/judge-rows.ts";
 import {
   FATE,
-  type Fate,
   isReplicaHash,
   replicaHash,
   type Sender,
@@ -118,10 +117,10 @@ export class HaDedup {
       pairFate(tracker, push, ha, haNumber),
     );
     let ahead: HaPair | undefined;
-    const takingOver = new Set<PairSender | undefined>();
-    const onWriter = (number: number, writer: number, fate: Fate): void => {
+    const takenRows: number[] = [];
+    const onWriter = (number: number, writer: number, row: number): void => {
       const sender = senders[number];
-      if (fate === FATE.overlapping && writer !== sender?.hash) takingOver.add(sender);
+      if (fates[row] === FATE.overlapping && writer !== sender?.hash) takenRows.push(row);
       if (sender?.isAhead && (writer === sender.electedHash || !isReplicaHash(writer)))
         ahead = sender.pair;
     };
@@ -134,6 +133,9 @@ export class HaDedup {
       pause: () => pause(this.#clock),
     };
     const newer = await judgeRows(request, writers);
+    // Another row of the request may have continued the series after all.
+    const stillTaken = takenRows.filter((row) => fates[row] === FATE.overlapping);
+    const takingOver = new Set(stillTaken.map((row) => senders[numbers[row] ?? 0]));
     // What the replica sent as a standby goes first, so that its samples arrive in order.
     for (const sender of senders.filter((one) => one?.isElected || takingOver.has(one))) {
       const applied = sender && this.#standbys?.takeOver(push, sender.pair);

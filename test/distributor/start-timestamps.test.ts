@@ -260,6 +260,7 @@ test("a standby's row does not cost it the zero when it takes over", async () =>
   assert.deepEqual((await cluster.stored())["f"], [
     [-15_000, 9],
     [0, 0],
+    [10, 7],
     [60_000, 7],
   ]);
 });

@@ -28,8 +28,8 @@ export interface HaRows {
   /** By number. Rows of other numbers keep the fate that they have. */
   readonly senders: readonly (Sender | undefined)[];
   readonly fates: Uint8Array;
-  /** Told the writer of each stored series that a standby sends, and the row's fate. */
-  readonly onWriter: (number: number, writer: number, fate: Fate) => void;
+  /** Told the writer of each stored series that a standby sends, once the row has a fate. */
+  readonly onWriter: (number: number, writer: number, row: number) => void;
   /** Between the lookups of a large request. */
   readonly pause: () => Promise<void>;
 }
@@ -138,7 +138,7 @@ function judge(
     fates[row] = fate;
     storedMs[row] = writers.timeMs(at);
     if (!sender.isElected && writers.timeMs(at) > -Infinity)
-      request.onWriter(number, writers.writer(at), fate);
+      request.onWriter(number, writers.writer(at), row);
     if (!isQuorum && !isSettled(sender, fate, writers, at)) open.push(row);
   }
   return Uint32Array.from(open);
