@@ -13,12 +13,7 @@ import {
   rowGroups,
   rowsWhere,
 } from "./ha-tracker/judge-rows.ts";
-import {
-  FATE,
-  isReplicaHash,
-  replicaHash,
-  type Sender,
-} from "./ha-tracker/row-fates.ts";
+import { FATE, isReplicaHash, replicaHash, type Sender } from "./ha-tracker/row-fates.ts";
 import type { StandbyPushes } from "./ha-tracker/standby-pushes.ts";
 import { haPairsMax } from "./intake-limits.ts";
 import { addTo } from "./metrics.ts";
