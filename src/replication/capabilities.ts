@@ -1,5 +1,5 @@
 /** What a member can do, as its ring entry lists it (docs/internals/rpc.md#versions). */
-import type { Member, RingView } from "../ring/ring-view.ts";
+import type { Member } from "../ring/ring-view.ts";
 import { type Metadata, stateOf, withState } from "./state.ts";
 
 /** Release 0.5.0 has all of these, and uses a feature only with peers that list it. */
@@ -18,22 +18,4 @@ export const OWN_CAPABILITIES: Metadata = withState(
 
 export function hasCapability({ instance }: Member, capability: Capability): boolean {
   return stateOf(instance).capabilities?.includes(capability) === true;
-}
-
-/** A RingWatch. */
-export interface NamedRing {
-  readonly name: string;
-  readonly view: Pick<RingView, "members">;
-}
-
-/**
- * Members of these rings that lack the capability, as "querier q-1"; empty if all have it. Stopped and unhealthy members count
- * until they are forgotten, because they may come back unchanged.
- */
-export function membersLacking(rings: readonly NamedRing[], capability: Capability): string[] {
-  return rings.flatMap(({ name, view }) =>
-    view.members
-      .filter((member) => !hasCapability(member, capability))
-      .map(({ instance }) => `${name} ${instance.id}`),
-  );
 }

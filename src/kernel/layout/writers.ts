@@ -16,8 +16,6 @@ export const SPACING_UNIT_MS: u32 = 10;
 /** Replicas can read a counter in the opposite order of their timestamps only within the duration of a scrape. */
 export const SKEW_MAX_MS: f64 = 10_000;
 
-/** The ingester runs 0.4.0, which reports only the time. */
-export const WRITER_NOT_TOLD: u16 = 0;
 /** The sample was replayed from the WAL, or forwarded from another ingester. */
 export const WRITER_UNKNOWN: u16 = 0xfffe;
 /** A push without the failover flag, as those of an elected replica are. */
