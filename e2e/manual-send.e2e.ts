@@ -77,12 +77,12 @@ test("a longer window admits a late sender", async () => {
   await using folder = await temporaryFolder("manual-send");
   await using muninn = await startWithRuntimeFile(folder.path);
   assert.equal((await muninn.push([seriesOf({ __name__: "current" })])).status, 200);
-  const late = [seriesOf({ __name__: "late" }, 6 * DAY_MS)];
+  const late = [seriesOf({ __name__: "late" }, 20 * DAY_MS)];
   assert.match((await muninn.push(late)).body, /sample-timestamp-too-old/);
   const [window = ""] = blocksOf("send/prometheus.md", "Late samples", "yaml");
-  await override(muninn, folder.path, window, /"out_of_order_time_window": ?"(1w|7d)"/);
+  await override(muninn, folder.path, window, /"out_of_order_time_window": ?"30d"/);
   assert.equal((await muninn.push(late)).status, 200);
-  assert.equal((await muninn.labelsOf("last_over_time(late[7d])")).length, 1);
+  assert.equal((await muninn.labelsOf("last_over_time(late[30d])")).length, 1);
 });
 
 test("a Prometheus is elected for its HA pair", {

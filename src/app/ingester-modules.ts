@@ -1,6 +1,6 @@
 /** The ingester, and what only a process with one has. */
 
-import { readDeletionHistory, readDeletions } from "../blocks/deletions/deletions-store.ts";
+import { readDeletionHistory, readRefusingDeletions } from "../blocks/deletions/deletions-store.ts";
 import { sharesBucket } from "../bucket/open-bucket.ts";
 import { mustShareBucket } from "../bucket/shared-bucket.ts";
 import { instanceId, volumeFiles } from "../cluster/ring-names.ts";
@@ -13,6 +13,7 @@ import { ingesterMetrics, shippingMetrics } from "../ingester/metrics.ts";
 import { keptSinceMs } from "../model/retention.ts";
 import { confirmerOf } from "../replication/deletion-confirmations.ts";
 import { DELETION_CALLS, DELETION_LIST_CALLS } from "../rpc/calls/deletions.ts";
+import { MARKER_CALLS } from "../rpc/calls/markers.ts";
 import { SENDERS_CALLS } from "../rpc/calls/status.ts";
 import { routesOf } from "../rpc/http/call.ts";
 import { headChunkMetrics } from "../tsdb/head-chunks/metrics.ts";
@@ -89,6 +90,7 @@ export const ingesterModules: readonly Module<Parts>[] = [
         },
       });
       rpc.serveIngester(part, () => lifecycler.epochMs);
+      rpc.serve(routesOf(MARKER_CALLS, part));
       rpc.serve(routesOf(DELETION_CALLS, confirmerOf(part.localData)));
       rpc.serve(
         routesOf(SENDERS_CALLS, { senders: async (tenant) => part.senderProgress(tenant) }),
@@ -96,7 +98,7 @@ export const ingesterModules: readonly Module<Parts>[] = [
       rpc.serve(
         routesOf(DELETION_LIST_CALLS, {
           pendingDeletions: (tenant, signal) =>
-            readDeletions(bucket.bucketFor("ingester"), tenant, signal),
+            readRefusingDeletions(bucket.bucketFor("ingester"), tenant, signal),
           deletionHistory: (tenant, signal) =>
             readDeletionHistory(bucket.bucketFor("ingester"), tenant, signal),
         }),

@@ -1,3 +1,4 @@
+import { OpError } from "../base/errors.ts";
 import type { ReplayProgress } from "../tsdb/wal/wal.ts";
 import type { Tenant } from "./tenants.ts";
 
@@ -28,4 +29,14 @@ export interface TenantStatus {
 
 export function statusOf({ name, head, storedSamples }: Tenant): TenantStatus {
   return { tenant: name, storedSamples, ...head.stats };
+}
+
+export function notRunningError(state: IngesterState): OpError {
+  if (state === "stopping" || state === "stopped") {
+    return new OpError(
+      "stopping",
+      "the ingester is shutting down; retry, another ingester will handle the request",
+    );
+  }
+  return new OpError("starting", `the ingester is starting (${state}); retry in a moment`);
 }

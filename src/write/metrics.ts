@@ -7,6 +7,7 @@ export interface AppenderMetrics {
   readonly retries: Counter;
   /** Series that an ingester did not know and got again with labels. */
   readonly seriesResent: Counter;
+  readonly overtakenMarkers: Counter;
 }
 
 export function newAppenderMetrics(registry: Registry): AppenderMetrics {
@@ -15,6 +16,11 @@ export function newAppenderMetrics(registry: Registry): AppenderMetrics {
     seriesResent: new Counter({
       name: "muninn_distributor_series_resent_total",
       help: "Series resent with labels because an ingester did not know them.",
+      registers,
+    }),
+    overtakenMarkers: new Counter({
+      name: "muninn_distributor_overtaken_stale_markers_total",
+      help: "Stale markers left out because another sender had already continued their series.",
       registers,
     }),
     appends: new Counter({

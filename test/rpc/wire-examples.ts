@@ -222,6 +222,15 @@ const OTLP: Example[] = [
   ],
 ];
 
+const marker = { id: [1, 2, 3, 4], timeMs: 5 };
+const MARKERS: readonly Example[] = [
+  [
+    "markerPredecessors",
+    ["t", { markers: [marker, marker], lookbackMs: 6 }],
+    [{ timeMs: 4, isLate: false }, null],
+  ],
+];
+
 export const EXAMPLES = {
   INGESTER,
   STORE_GATEWAY,
@@ -235,4 +244,5 @@ export const EXAMPLES = {
   QUERIES,
   OTLP,
   FLUSH: [["flush", [["t"]], undefined]] as Example[],
+  MARKERS,
 };

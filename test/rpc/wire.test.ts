@@ -18,6 +18,7 @@ import {
   sidecarExemplarRoutes,
 } from "../../src/rpc/calls/exemplars-metadata.ts";
 import { FLUSH_CALLS } from "../../src/rpc/calls/flush.ts";
+import { MARKER_CALLS } from "../../src/rpc/calls/markers.ts";
 import { otlpCalls } from "../../src/rpc/calls/otlp.ts";
 import { QUERIES_CALLS } from "../../src/rpc/calls/queries.ts";
 import { REPAIR_CALLS } from "../../src/rpc/calls/repair.ts";
@@ -104,6 +105,7 @@ const SERVICES: Record<keyof typeof EXAMPLES, Service> = {
   QUERIES: plain(QUERIES_CALLS),
   OTLP: plain(otlpCalls(7_000)),
   FLUSH: plain(FLUSH_CALLS),
+  MARKERS: plain(MARKER_CALLS),
 };
 
 /** Forwards connections to the port, and keeps what passes. */

@@ -41,16 +41,20 @@ export class SamplesById {
     tenant: Tenant,
     lookups: readonly One[],
     use: (lookup: One, samples: Samples) => Result,
+    readsBlocks = true,
   ): Promise<Result[]> {
     const budget = this.#slicer.budgetFor(tenant.name, undefined);
     const results: Result[][] = [];
     for (let from = 0; from < lookups.length; from += SERIES_AT_ONCE) {
       const some = lookups.slice(from, from + SERIES_AT_ONCE);
       const ids = Uint32Array.from(some.flatMap(({ id }) => Array.from(id)));
-      const chunks = await this.#chunksOf(tenant, ids, {
+      const span = {
         minTimeMs: minOf(some.map(({ minTimeMs }) => minTimeMs)),
         maxTimeMs: maxOf(some.map(({ maxTimeMs }) => maxTimeMs)),
-      });
+      };
+      const chunks = await (readsBlocks
+        ? this.#chunksOf(tenant, ids, span)
+        : tenant.head.scan.chunksOfIds(ids, span));
       const useOne = ([at, lookup]: [number, One]): Result => {
         const sorted = (chunks[at] ?? []).sort((a, b) => a.minTimeMs - b.minTimeMs);
         return use(lookup, this.#codec.decode(sorted));

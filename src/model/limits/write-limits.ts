@@ -198,7 +198,7 @@ export const writeLimits = {
     yaml: "limits.creation_grace_period",
     flag: "validation.create-grace-period",
     default: "10m",
-    doc: "Samples further in the future than this are rejected, also with 0.",
+    doc: "Samples further in the future than this are rejected, also with 0. After raising it, lower it only when the samples that it let in are in the past: otherwise queries may miss them after an ingester has left.",
   }),
   pastGracePeriodMs: duration({
     yaml: "limits.past_grace_period",
