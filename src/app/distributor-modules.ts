@@ -17,6 +17,7 @@ import { type Module, moduleOf } from "./module.ts";
 import { distributorOptions } from "./options.ts";
 import { wireOtlp } from "./otlp.ts";
 import type { Parts } from "./parts.ts";
+import { wireOrigins } from "./tenant-owners.ts";
 
 export { pendingDeletionsModule } from "./pending-deletions.ts";
 
@@ -120,6 +121,7 @@ export const distributorModule = module(
     const share = parts.ingester === undefined ? KNOWN_SERIES_SHARE : KNOWN_SERIES_SHARE / 4;
     const fitting = Math.floor((share * (machine.memoryBytes ?? Infinity)) / KNOWN_SERIES_BYTES);
     const options = { ...configured, knownSeriesMax: Math.min(configured.knownSeriesMax, fitting) };
+    const origins = wireOrigins(context, parts, options);
     const part = new Distributor(options, {
       ...machine,
       logger: machine.logger.child({ component: "distributor" }),
@@ -128,6 +130,7 @@ export const distributorModule = module(
       instanceLimits: () => limits.instanceLimits.distributor,
       ingesterLimits: () => limits.instanceLimits.ingester,
       appender: parts.pendingDeletions.appender,
+      origins,
       exemplarsAndMetadata: parts.exemplarMetadataWriter,
       healthyDistributors: () => healthyMembers(rings.distributor),
       sharedUse: parts.cluster.isSingleProcess
@@ -149,10 +152,12 @@ export const distributorModule = module(
       part,
       start: async () => {
         part.start();
+        origins.start();
         otlp.start();
       },
       stop: async () => {
         await otlp.stop();
+        await origins.stop();
         part.stop();
         await part.drain();
       },

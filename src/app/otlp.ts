@@ -1,7 +1,6 @@
 /** A distributor's OTLP handler, with what it needs of the cluster to convert deltas. */
 import { OpError } from "../base/errors.ts";
 import { pause } from "../base/time-slicer.ts";
-import { instanceId } from "../cluster/ring-names.ts";
 import type { Distributor } from "../distributor/distributor.ts";
 import type { DistributorOptions } from "../distributor/options.ts";
 import {
@@ -9,14 +8,16 @@ import {
   DeltaConverter,
   WAIT_MAX_MS,
 } from "../distributor/otlp/deltas/converter.ts";
-import { forwardToOwner } from "../distributor/otlp/deltas/owner.ts";
 import { OtlpHandler } from "../distributor/otlp/handler.ts";
+import { askOwner } from "../distributor/tenant-owner.ts";
 import type { Context } from "../process/context.ts";
+import { hasCapability } from "../replication/capabilities.ts";
 import { newestSamples } from "../replication/newest-samples.ts";
 import { otlpCalls } from "../rpc/calls/otlp.ts";
 import { routesOf } from "../rpc/http/call.ts";
 import { poolOf } from "../rpc/http/rpc-pool.ts";
 import type { Parts } from "./parts.ts";
+import { tenantOwners } from "./tenant-owners.ts";
 
 /** Of the process's memory, unless the size is set. */
 const DELTA_STATE_SHARE = 1 / 16;
@@ -28,11 +29,13 @@ interface Otlp {
 }
 
 export function wireOtlp(
-  { config, explicit, machine, registry }: Context,
-  { limits, cluster, rings, rpc }: Pick<Parts, "limits" | "cluster" | "rings" | "rpc">,
+  context: Context,
+  parts: Pick<Parts, "limits" | "cluster" | "rings" | "rpc">,
   distributor: Distributor,
   options: DistributorOptions,
 ): Otlp {
+  const { config, explicit, machine, registry } = context;
+  const { limits, rings, rpc } = parts;
   const { clock, memory, noteGarbage } = machine;
   const common = { distributor, pause: () => pause(clock) };
   const reads = {
@@ -59,19 +62,22 @@ export function wireOtlp(
   const calls = otlpCalls(WAIT_MAX_MS + 2 * options.remoteTimeoutMs);
   const pool = poolOf(calls, "member", rpc.clientOptions, { clock });
   pool.follow(rings.distributor);
-  const owners = {
-    ownId: instanceId("distributor", config, machine.hostName),
-    distributors: () => (cluster.isSingleProcess ? [] : rings.distributor.view.members),
-    isDead: (id: string) => cluster.reachability?.failing().get(id) === "dead",
-    pool,
-  };
+  const owners = tenantOwners(context, parts);
   const handler = new OtlpHandler(options, {
     ...common,
     limits,
     noteGarbage,
     converter,
     lastSamples,
-    forward: (request) => forwardToOwner(request, owners),
+    forward: (request) =>
+      askOwner(request.tenant, owners, (owner) => {
+        const { id, address } = owner.instance;
+        if (request.extraLabels !== undefined && !hasCapability(owner, "origins")) {
+          const text = `the distributor ${id} adds up this tenant's deltas, and cannot set extra_label until it is upgraded`;
+          throw new OpError("unavailable", text);
+        }
+        return pool.clientFor({ instanceId: id, address }).export(request);
+      }),
   });
   let isRunning = false;
   rpc.serve(

@@ -10,6 +10,7 @@ const INGESTER_REASONS: Readonly<Record<RejectReason, string>> = {
   "sample-timestamp-too-old": "sample-timestamp-too-old",
   "sample-duplicate-timestamp": "new-value-for-timestamp",
   "sample-in-deleted-range": "sample-in-deleted-range",
+  "series-merged": "series-merged",
   "max-series-per-user": "per_user_series_limit",
   "max-series-per-metric": "per_metric_series_limit",
   "ingester-max-series": "ingester_max_series",

@@ -10,10 +10,11 @@ import type { ProcessMemory } from "../base/process-memory.ts";
 import type { Random } from "../base/random.ts";
 import { TimeSlicer } from "../base/time-slicer.ts";
 import type { RequestBudget } from "../base/work.ts";
+import type { ExtraLabels } from "../kernel/host/extra-labels.ts";
 import { IntakeKernel, type IntakeLimits, type IntakeRows } from "../kernel/host/intake.ts";
 import type { IntakeFormat } from "../kernel/host/intake-layout.ts";
 import type { Limits, LimitsSource } from "../model/limits.ts";
-import { copyRows, sizeBytesOf, type WriteBatch } from "../write/batch.ts";
+import { copyRows, type MergeCheck, sizeBytesOf, type WriteBatch } from "../write/batch.ts";
 import { type ByteColumn, selectBytes } from "../write/rows.ts";
 import type { HaDependencies } from "./ha-dedup.ts";
 import { intakeLimits, seriesRules } from "./intake-limits.ts";
@@ -43,6 +44,8 @@ interface Request {
   readonly format: IntakeFormat;
   /** Reserved for it. */
   readonly memoryBytes: number;
+  readonly extraLabels?: ExtraLabels | undefined;
+  readonly summedBytes?: number | undefined;
 }
 
 /** Of the capacity: what the table of known series leaves free. It learns a series before an ingester can refuse it. */
@@ -85,7 +88,7 @@ export class Decoder {
     state: TenantState,
     next: (push: DecodedPush) => Promise<PushOutcome>,
   ): PushOutcome | Promise<PushOutcome> {
-    const { tenant, body, format, memoryBytes } = request;
+    const { tenant, body, format, memoryBytes, extraLabels, summedBytes } = request;
     const limits = this.#deps.limits.forTenant(tenant);
     this.#forgetSeriesOnNewRules(tenant, state, limits);
     const decodedBytesMax = this.#options.maxRecvMsgSizeBytes;
@@ -96,6 +99,8 @@ export class Decoder {
       hasHaTracker: this.#deps.ha !== undefined,
       relabel: this.#relabelling.of(tenant, limits),
       format,
+      extraLabels,
+      summedBytes,
     });
     const decoded = (
       rows: IntakeRows,
@@ -105,7 +110,15 @@ export class Decoder {
       const { counts, problems, rejections, exemplarsAndMetadata, latestTimeMs } = rows;
       const ha = rows.ha && { numbers: rows.ha.numbers.slice(), pairs: rows.ha.pairs };
       const report = { counts, problems, rejections, exemplarsAndMetadata, latestTimeMs, ha };
-      return next({ tenant, format, limits, batch, report, budget });
+      const merges = rows.origins && this.#mergeCheck(rows.origins, limits, extraLabels);
+      return next({
+        tenant,
+        format,
+        limits,
+        batch: merges ? { ...batch, merges } : batch,
+        report,
+        budget,
+      });
     };
     const { memory } = this.#deps;
     if (memory !== undefined) {
@@ -141,6 +154,17 @@ export class Decoder {
     const batch = copyRows(rows, tenant, labelsOf);
     this.#deps.noteGarbage?.(sizeBytesOf(batch));
     return decoded(rows, batch);
+  }
+
+  #mergeCheck(
+    origins: Uint32Array,
+    limits: Limits,
+    extraLabels: ExtraLabels = [],
+  ): MergeCheck | undefined {
+    if (origins.every((origin) => origin === 0)) return undefined;
+    const ofRequest = extraLabels.map(([name]) => `extra_label ${name}`);
+    const rules = this.#relabelling.mergingRules(limits).concat(ofRequest);
+    return rules.length === 0 ? undefined : { origins: origins.slice(), rules };
   }
 
   /** Frees buffers that a large request has grown, unless such requests keep coming. */

@@ -3,14 +3,14 @@ import { every, type Timer } from "../base/clock.ts";
 import { OpError } from "../base/errors.ts";
 import { EwmaRate } from "../base/ewma-rate.ts";
 import { answerFor } from "../http/errors.ts";
+import type { ExtraLabels } from "../kernel/host/extra-labels.ts";
 import type { IntakeFormat } from "../kernel/host/intake-layout.ts";
+import type { OriginJudge } from "../rpc/calls/origins.ts";
 import { mayGetRoom, type RejectedSamples, type SeriesBatch } from "../rpc/ingester.ts";
 import { type Appender, FINAL_REFUSALS } from "../write/appender.ts";
-import { renumbered, selectRows } from "../write/batch.ts";
-import { withLaterSamples } from "../write/later-samples.ts";
-import { appendInPieces, isLarge } from "../write/pieces.ts";
 import { countExemplarsAndMetadata, countIntake, countRejected } from "./accounting.ts";
 import { type Admission, Inflight } from "./admission.ts";
+import { type Appended, appendGroup, type GroupDependencies } from "./append-group.ts";
 import { Decoder, type DecoderDependencies } from "./decoder.ts";
 import { NOTHING_STORED, storeExemplarsAndMetadata } from "./exemplars-metadata/push.ts";
 import type { ExemplarMetadataSink } from "./exemplars-metadata/sink.ts";
@@ -58,6 +58,8 @@ export interface DistributorDependencies
   /** As this process has them configured. */
   readonly ingesterLimits?: () => InstanceLimits;
   readonly appender: Appender;
+  /** Without it, series that relabelling merges are stored. */
+  readonly origins?: OriginJudge;
   /** Absent: exemplars and metadata are counted as discarded. */
   readonly exemplarsAndMetadata?: ExemplarMetadataSink;
 }
@@ -75,6 +77,9 @@ export interface PushContext {
   readonly freeSamples?: number;
   /** What the caller has reserved. The push then rejects with AllowanceExceeded if it needs more. */
   readonly memoryBytes?: number;
+  readonly extraLabels?: ExtraLabels | undefined;
+  /** The body begins with this many bytes of totals, in which merged series are already added up. */
+  readonly summedBytes?: number;
 }
 
 export interface Rows {
@@ -82,8 +87,6 @@ export interface Rows {
   /** By row, for those of HA pairs. */
   readonly replicas: ReadonlyMap<number, Replica>;
 }
-
-type Appended = StandbyPush & Pick<Intake, "kept" | "samples">;
 
 const MEMORY_FULL = ["instance-limit", 503] as const;
 /** Its state and its metrics. */
@@ -97,6 +100,7 @@ export class Distributor {
   readonly memory: PushMemory;
   readonly #options: DistributorOptions;
   readonly #deps: DistributorDependencies;
+  readonly #groupDeps: GroupDependencies;
   readonly #metrics: DistributorMetrics;
   readonly #decoder: Decoder;
   readonly #batcher: PushBatcher;
@@ -115,6 +119,7 @@ export class Distributor {
   constructor(options: DistributorOptions, deps: DistributorDependencies) {
     this.#options = options;
     this.#deps = deps;
+    this.#groupDeps = { ...deps, countsOf: (tenant) => this.countsOf(tenant) };
     this.memory = new PushMemory(deps, deps.clock);
     this.#inflight = new Inflight(deps.memory?.limitBytes);
     this.#decoder = new Decoder(options, deps, this.memory.quickBytesMax);
@@ -177,11 +182,12 @@ export class Distributor {
   }
 
   /** The valid series of an uncompressed body, after relabelling. Nothing is stored or counted. The caller has reserved the memory. */
-  async rowsOf(tenant: string, body: Uint8Array): Promise<Rows> {
+  async rowsOf(tenant: string, body: Uint8Array, extraLabels?: ExtraLabels): Promise<Rows> {
     let rows: Rows | undefined;
     const request = {
       tenant,
       body,
+      extraLabels,
       format: "1.0-uncompressed",
       memoryBytes: this.memory.bytesMax,
     } as const;
@@ -195,7 +201,7 @@ export class Distributor {
 
   /** `body` must not change afterwards: a slow replica may still need its labels. Never rejects for what a sender or an ingester does. */
   async push(tenant: string, body: Uint8Array, context: PushContext = {}): Promise<PushOutcome> {
-    const { retryAttempt, format = "1.0", connection } = context;
+    const { retryAttempt, format = "1.0", connection, extraLabels, summedBytes } = context;
     const admission = context.admission ?? this.admit(tenant, body.length, retryAttempt);
     if ("status" in admission) return admission;
     const state = this.#stateOf(tenant);
@@ -206,8 +212,10 @@ export class Distributor {
       const batched = hasRoom && connection && this.#batcher.enter(connection, body.length);
       if (batched) await batched;
       const decode = (memoryBytes: number): PushOutcome | Promise<PushOutcome> =>
-        this.#decoder.decode({ tenant, body, format, memoryBytes }, state, (push) =>
-          this.#decoded(push, state, context, body.length),
+        this.#decoder.decode(
+          { tenant, body, format, memoryBytes, extraLabels, summedBytes },
+          state,
+          (push) => this.#decoded(push, state, context, body.length),
         );
       if (context.memoryBytes !== undefined) return await decode(context.memoryBytes);
       const decodedBytes = decodedBytesOf(body, format);
@@ -330,19 +338,8 @@ export class Distributor {
     return [...left.map((one) => ({ ...one, isFailover: true })), ...late];
   }
 
-  #appendGroup(intake: Appended, { kept, flagged }: RowGroup): Promise<readonly RejectedSamples[]> {
-    const { batch: whole, report, limits, budget } = intake;
-    const appender = flagged
-      ? withLaterSamples(this.#deps.appender, intake, this.#options.frameBytesMax)
-      : this.#deps.appender;
-    const batch = flagged ? { ...whole, ...flagged, isFailover: true } : whole;
-    if (budget === undefined && !isLarge(batch, report.counts, this.#options)) {
-      if (kept === undefined) return appender.append(batch, limits);
-      return appender.append(selectRows(batch, kept), limits).then((all) => renumbered(all, kept));
-    }
-    const labels = (budget && batch.labels) ?? batch.labelsOf(batch.tokens.map((_, row) => row));
-    const deps = { appender, clock: this.#deps.clock };
-    return appendInPieces({ batch, limits, labels, kept, budget }, this.#options, deps);
+  #appendGroup(intake: Appended, group: RowGroup): Promise<readonly RejectedSamples[]> {
+    return appendGroup(intake, group, this.#options, this.#groupDeps);
   }
 
   /** Nothing counts as stored: a 5xx, so that the sender retries, unless that cannot help. */

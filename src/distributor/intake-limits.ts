@@ -16,7 +16,7 @@ const HA_PAIRS_MAX = 30_000;
 /** A tenant's limits as the kernel takes them, for a request that arrives at `nowMs`. */
 export function intakeLimits(
   limits: Limits,
-  request: {
+  request: Pick<IntakeLimits, "extraLabels" | "summedBytes"> & {
     readonly nowMs: number;
     readonly decodedBytesMax: number;
     /** The process follows pairs at all. */
@@ -47,6 +47,8 @@ export function intakeLimits(
     minute: Math.floor(nowMs / 60_000) % 2 ** 16,
     ha: hasHaTracker && limits.acceptHaSamples ? haLabels(limits) : undefined,
     relabel,
+    extraLabels: request.extraLabels,
+    summedBytes: request.summedBytes,
   };
 }
 

@@ -181,6 +181,11 @@ export function rejectedText(rejected: RejectedSamples, tenant: string, series: 
       );
     case "sample-in-deleted-range":
       return withId(`user=${tenant}: ${rejected.cause}${affected}`, rejected.reason);
+    case "series-merged":
+      return withId(
+        `user=${tenant}: ${rejected.cause} would merge series that are sent at the same time, so only one of them is stored; keep a label that tells them apart${affected}`,
+        rejected.reason,
+      );
     case "sample-timestamp-too-old":
       return withId(
         `${prefix}a sample is too old to be stored${windowText(rejected.limit)}${affected}`,
@@ -321,7 +326,7 @@ export function writeMessageSizeText(sizeBytes: number, limitBytes: number): str
 
 export function expandedSizeText(limitBytes: number): string {
   return withInstanceLimit(
-    `the request's labels have more than the limit of ${limitBytes} bytes when their symbols are resolved`,
+    `the request's labels have more than the limit of ${limitBytes} bytes when their symbols are resolved and extra labels are added`,
     "distributor-max-write-message-size",
     "distributor.max-recv-msg-size",
   );

@@ -7,7 +7,7 @@
 import type { FastifyInstance, FastifyReply, FastifyRequest } from "fastify";
 import { must } from "../base/assert.ts";
 import { OpError } from "../base/errors.ts";
-import { requestParameters } from "../http/parameters.ts";
+import { extraLabelsOfWrite } from "../http/extra-labels.ts";
 import { THANOS_TENANT_HEADER } from "../http/tenancy.ts";
 import type { Admission } from "./admission.ts";
 import type { Distributor } from "./distributor.ts";
@@ -43,7 +43,7 @@ export function registerDistributorRoutes(
   );
   const admit = admissionHook(app, distributor, bodyLimit, whyUnsupported);
   for (const url of [...PATHS, ...PEER_PATHS]) {
-    const checks = PEER_PATHS.includes(url) ? [refusePeerOptions] : [];
+    const checks = PEER_PATHS.includes(url) ? [refuseOtherTenant] : [];
     app.route({
       method: "POST",
       url,
@@ -60,10 +60,17 @@ export function registerDistributorRoutes(
       handler: async (request, reply) => {
         const body = Buffer.isBuffer(request.body) ? request.body : Buffer.alloc(0);
         const format = formatOf(request) ?? "1.0";
+        const extraLabels = extraLabelsOfWrite(request);
         const outcome = await whileAdmitted(request, (admission) => {
           admission.resize(body.length);
           const connection = request.socket;
-          const context = { admission, retryAttempt: retryAttempt(request), format, connection };
+          const context = {
+            admission,
+            retryAttempt: retryAttempt(request),
+            format,
+            connection,
+            extraLabels,
+          };
           return distributor.push(request.tenant, body, context);
         });
         if (outcome.counts !== undefined) setWritten(reply, outcome.counts.written);
@@ -127,8 +134,8 @@ export async function whileAdmitted<Result>(
   }
 }
 
-/** What these stores' senders may ask for, and without which the samples would be stored as somebody else's. */
-function refusePeerOptions(
+/** Ignoring Thanos' header would store the samples as another tenant's. */
+function refuseOtherTenant(
   request: FastifyRequest,
   _reply: FastifyReply,
   done: (error?: Error) => void,
@@ -137,9 +144,6 @@ function refusePeerOptions(
   if (named !== "" && named !== request.tenant) {
     const message = `the header THANOS-TENANT names ${quoted(named)}, but the push is for the tenant ${quoted(request.tenant)}: only X-Scope-OrgID names a tenant, and only with -auth.multitenancy-enabled=true; make the two agree, or remove THANOS-TENANT`;
     done(new OpError("invalid-tenant", message));
-  } else if (requestParameters(request).has("extra_label")) {
-    const message = "the parameter extra_label is not supported: use the sender's external_labels";
-    done(new OpError("push-invalid", message));
   } else done();
 }
 

@@ -6,7 +6,10 @@ import { type Metadata, stateOf, withState } from "./state.ts";
 const OF_PREVIOUS_RELEASE = ["suspend", "lossless", "policy", "first-rows"];
 
 /** Those that the previous release lacks. Never reuse a name. Every heartbeat carries the list, so keep names short. */
-const CAPABILITIES = [] as const;
+const CAPABILITIES = [
+  // Judges the origins of relabelled series, and sets the extra labels of forwarded OTLP requests.
+  "origins",
+] as const;
 
 export type Capability = (typeof CAPABILITIES)[number];
 

@@ -97,7 +97,7 @@ export interface RejectedSamples {
   readonly limit?: number;
   /** Of "memory-full": the ingester's explanation, and whether a retry is in vain. */
   readonly memory?: { readonly text: string; readonly isFinal: boolean } | undefined;
-  /** Of "sample-in-deleted-range": which request, and when it ends. */
+  /** Of "sample-in-deleted-range": which request, and when it ends. Of "series-merged": the rules. */
   readonly cause?: string;
   /** Set by the distributor: they were sent with the failover flag. */
   readonly isFailover?: boolean;
@@ -113,6 +113,7 @@ export type RejectReason =
   | "max-series-per-metric"
   /** Only from distributors. */
   | "sample-in-deleted-range"
+  | "series-merged"
   | "ingester-max-series"
   | "memory-full";
 

@@ -15,6 +15,15 @@ export interface WriteBatch extends SeriesBatch {
   readonly labelsOf: (rows: Uint32Array) => ByteColumn;
   /** After an HA failover: the request that this batch is a part of (later-samples.ts). */
   readonly origin?: SampleOrigin;
+  /** It is absent if neither relabelling nor `extra_label` can have merged its series. */
+  readonly merges?: MergeCheck | undefined;
+}
+
+export interface MergeCheck {
+  /** Each row has one. A row with 0 is not checked. */
+  readonly origins: Uint32Array;
+  /** They name what can merge series in this push. */
+  readonly rules: readonly string[];
 }
 
 export interface SampleOrigin {
@@ -36,8 +45,13 @@ export function selectRows(batch: WriteBatch, rows: Uint32Array): WriteBatch {
     tenant: batch.tenant,
     isFailover: batch.isFailover,
     tokens: rows.map((row) => batch.tokens[row] ?? 0),
+    merges: mergesOf(batch, rows),
     labelsOf: (wanted) => batch.labelsOf(wanted.map((row) => rows[row] ?? 0)),
   };
+}
+
+export function mergesOf({ merges }: WriteBatch, rows: Uint32Array): MergeCheck | undefined {
+  return merges && { ...merges, origins: rows.map((row) => merges.origins[row] ?? 0) };
 }
 
 export function withLabels(batch: WriteBatch, rows: Uint32Array): SeriesBatch {

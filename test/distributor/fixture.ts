@@ -5,6 +5,7 @@ import { defaultConfig } from "../../src/config/defaults.ts";
 import { Distributor, type DistributorDependencies } from "../../src/distributor/distributor.ts";
 import { HaTracker } from "../../src/distributor/ha-tracker/ha-tracker.ts";
 import { HA_TRACKER_DEFAULTS } from "../../src/distributor/ha-tracker/options.ts";
+import { Origins } from "../../src/distributor/merges/origins.ts";
 import {
   DISTRIBUTOR_DEFAULTS,
   type DistributorOptions,
@@ -73,6 +74,7 @@ export function newFixture(
   const random = new SeededRandom(1);
   const store = newKv(clock);
   const haTracker = new HaTracker(HA_TRACKER_DEFAULTS, { clock, random, registry, limits, store });
+  const origins = new Origins(DISTRIBUTOR_DEFAULTS.knownSeriesMax, 1);
   const dependencies: DistributorDependencies = {
     clock,
     random,
@@ -82,6 +84,7 @@ export function newFixture(
     ha: ha ? { tracker: haTracker, writers: localWriters(ingester) } : undefined,
     instanceLimits: () => instanceLimits,
     decodedBudget,
+    origins: { judge: async (tenant, claims) => origins.judge(tenant, claims) },
     appender: new LocalAppender({
       ingester,
       clock,

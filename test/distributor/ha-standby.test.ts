@@ -201,3 +201,22 @@ test("a healthy pair that scrapes seldom stores at most one sample more [slow]",
     assert.equal(pair.keptBytes(), 0);
   }
 });
+
+test("a standby's kept samples of series that relabelling merges are not stored [slow]", async () => {
+  await using pair = await started();
+  const { cluster, all, startMs, until, stored } = pair;
+  cluster.setDistributorLimits({ dropLabels: ["pod"] });
+  cluster.distributor = must(all[0], "there is one");
+  for (let second = 0; second <= 150; second += 15) {
+    await until(second + 5);
+    for (const replica of second <= 45 ? ["a", "b"] : ["b"]) {
+      const of = (pod: number) =>
+        namedSeries("m", { cluster: "c", __replica__: replica, pod: `p${pod}` }, [
+          [startMs + 1000 * (second + pod), pod],
+        ]);
+      await cluster.push([of(0), of(5)]);
+    }
+  }
+  const expected = Array.from({ length: 11 }, (_, at) => [15 * at, 0]);
+  assert.deepEqual([...(await stored())], expected);
+});

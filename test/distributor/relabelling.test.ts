@@ -58,16 +58,46 @@ test("changed limits apply to known series at once", async () => {
   assert.deepEqual(await stored(), ["__name__=a,pod=p", "__name__=noise"]);
 });
 
-test("series that become the same are one series", async () => {
-  const { distributor, ingester, setLimits } = newFixture();
-  setLimits({ dropLabels: ["pod"] });
-  await distributor.push("t", writeBody(series("a", { pod: "p" }), series("a", { pod: "q" }, 2)));
-  assert.deepEqual(ingester.series("t"), {
-    "__name__=a": [
-      [NOW + 1, 1],
-      [NOW + 2, 2],
-    ],
+for (const frameBytesMax of [2 ** 20, 200]) {
+  test(`of series that become the same one is stored, in frames of ${frameBytesMax} bytes`, async () => {
+    const { distributor, ingester, setLimits, metric } = newFixture({ frameBytesMax });
+    setLimits({ dropLabels: ["pod"] });
+    const merged = series("a", { pod: "q".repeat(200) }, 2);
+    const body = writeBody(series("a", { pod: "p" }), merged, series("b"));
+    const { status, message } = await distributor.push("t", body, { extraLabels: [["z", "1"]] });
+    assert.equal(status, 400);
+    assert.match(message, /drop_labels \[pod\] .*would merge .*err-mimir-series-merged/);
+    assert.deepEqual(ingester.series("t"), {
+      "__name__=a,z=1": [[NOW + 1, 1]],
+      "__name__=b,z=1": [[NOW + 1, 1]],
+    });
+    assert.equal(await metric("cortex_discarded_samples_total", { reason: "series-merged" }), 1);
   });
+}
+
+test("a series with extra labels is known apart from others, and a new ingester gets its labels", async () => {
+  const { distributor, ingester, metric } = newFixture();
+  const body = writeBody(series("a", { team: "x" }));
+  for (let round = 0; round < 2; round++) {
+    ingester.forget();
+    for (const team of ["a", "b"])
+      await distributor.push("t", body, { extraLabels: [["team", team]] });
+    await distributor.push("t", body);
+    assert.deepEqual(
+      Object.keys(ingester.series("t")),
+      ["a", "b", "x"].map((team) => `__name__=a,team=${team}`),
+    );
+    assert.equal(await metric(CHECKED), 3);
+  }
+});
+
+test("extra labels count towards the size of a push", async () => {
+  const { distributor } = newFixture({ maxRecvMsgSizeBytes: 10_000 });
+  const body = writeBody(...Array.from({ length: 11 }, (_, at) => series(`m${at}`)));
+  const { status, message } = await distributor.push("t", body, {
+    extraLabels: [["a", "x".repeat(1000)]],
+  });
+  assert.match(`${status} ${message}`, /^400 .*10000 bytes.*extra labels/);
 });
 
 test("what is invalid after relabelling is refused", async () => {

@@ -192,6 +192,6 @@ test("the paths of other stores take pushes, but never for another tenant than T
     await check(good, { status: 400, text: conflict }, { "thanos-tenant": "u" }, url);
     const alone = { "thanos-tenant": "u", "x-scope-orgid": undefined };
     await check(good, { status: 401, text: /no org id.*X-Scope-OrgID.*THANOS-TENANT/ }, alone, url);
-    await check(good, { status: 400, text: /extra_label/ }, {}, `${url}?extra_label=a=b`);
+    await check(good, { status: 400, text: /extra_label/ }, {}, `${url}?extra_label=a`);
   }
 });

@@ -1,7 +1,7 @@
 /** What becomes of the rows that a distributor has kept of a standby's push (docs/internals/formats/ha-replica.md#kept-pushes). */
 import { ASKS_HOLE_MS } from "../../kernel/layout/writers.ts";
 import type { Writers, WritersSource } from "../../rpc/writers.ts";
-import type { WriteBatch } from "../../write/batch.ts";
+import { mergesOf, type WriteBatch } from "../../write/batch.ts";
 import { idsOf, selectBytes, subset } from "../../write/rows.ts";
 import { LOOKUP_ROWS_MAX, lookupOf, rowTimes } from "./judge-rows.ts";
 import { intervalMs, silenceMs } from "./row-fates.ts";
@@ -69,6 +69,12 @@ export function detached(batch: WriteBatch, rows: Uint32Array): WriteBatch {
     seriesCount,
     ids: idsOf(own.ids, rowOf),
     tokens: rowOf.map((at) => batch.tokens[rows[at] ?? 0] ?? 0),
+    merges:
+      batch.merges &&
+      mergesOf(
+        batch,
+        rowOf.map((at) => rows[at] ?? 0),
+      ),
     sampleOffsets: new Uint32Array(seriesCount + 1).map((_, at) => at),
     ...withLabels(selectBytes(batch.labelsOf(rows), rowOf)),
   };

@@ -85,7 +85,7 @@ export class OtlpHandler {
     allowance: Allowance,
   ): Promise<PartialLoss | undefined> {
     const { distributor, limits, converter, forward, noteGarbage } = this.#deps;
-    const { tenant, bytes } = body;
+    const { tenant, bytes, extraLabels } = body;
     const translation = await receiver.translate(body, allowance.bytes, {
       limits: limits.forTenant(tenant),
       validTimes: distributor.validTimesOf(tenant),
@@ -96,23 +96,30 @@ export class OtlpHandler {
     if (isSmall && deltas === undefined)
       allowance.keep(TRANSLATION_COPIES * translation.body.length);
     noteGarbage?.(translation.body.buffer.byteLength);
-    const push = async (all: Buffer, freeSamples = 0): Promise<PushOutcome> => {
+    const push = async (all: Buffer, freeSamples = 0, summedBytes = 0): Promise<PushOutcome> => {
       admission.resize(bytes.length + all.length);
       const memoryBytes = allowance.bytes - all.length - (deltas?.heldBytes ?? 0);
-      const context = { admission, freeSamples, memoryBytes, format: "1.0-uncompressed" } as const;
+      const context = {
+        admission,
+        freeSamples,
+        memoryBytes,
+        extraLabels,
+        summedBytes,
+        format: "1.0-uncompressed",
+      } as const;
       const outcome = await distributor.push(tenant, all, context);
       return isForwarded ? withExamples(outcome) : outcome;
     };
     const forwarded = deltas && !isForwarded ? await forward(body) : undefined;
     if (forwarded !== undefined) return forwarded.loss && partialLoss(forwarded.loss);
-    const series = (await this.#newCounters?.withStarts(tenant, translation)) ?? translation.body;
+    const series = (await this.#newCounters?.withStarts(body, translation)) ?? translation.body;
     const { outcome, omission, hasStoredBefore }: Converted = deltas
-      ? await converter.convert(tenant, deltas, (totals, repeatedSamples) =>
-          push(Buffer.concat([totals, series]), repeatedSamples),
+      ? await converter.convert(body, deltas, (totals, repeatedSamples) =>
+          push(Buffer.concat([totals, series]), repeatedSamples, totals.length),
         )
       : { outcome: await push(series) };
     if (outcome.counts === undefined || outcome.status > 400) throw errorOf(outcome);
-    this.#newCounters?.remember(tenant, translation);
+    this.#newCounters?.remember(body, translation);
     const omissions = [...translation.omissions, ...(omission ? [omission] : [])];
     const loss = lossOf(
       { ...translation, omissions },

@@ -5,10 +5,11 @@
 import { LRUCache } from "lru-cache";
 import { minOf } from "../../base/arrays.ts";
 import { OpError } from "../../base/errors.ts";
+import { shortDigest } from "../../base/short-digest.ts";
 import { BYTES, ProtoReader, type Span } from "../../wire/otlp/proto-reader.ts";
 import { ProtoWriter } from "../../wire/otlp/proto-writer.ts";
 import { Children } from "../../wire/otlp/request.ts";
-import { type ConverterDependencies, validFromMs } from "./deltas/converter.ts";
+import { type ConverterDependencies, type Destination, validFromMs } from "./deltas/converter.ts";
 import { PROBE_FRACTION, rowsByProbe } from "./deltas/probe.ts";
 import { writeSample, writeStart } from "./series.ts";
 import type { ResourceExport, Translation } from "./translate.ts";
@@ -31,16 +32,15 @@ export class NewCounters {
   }
 
   /** Returns the body, in which new counters start at the previous export of their process. */
-  async withStarts(tenant: string, { body, exports }: Translation): Promise<Buffer> {
+  async withStarts(to: Destination, { body, exports }: Translation): Promise<Buffer> {
     const reader = new ProtoReader(body);
     const grown = exports.flatMap((one) => {
-      const countBefore =
-        one.oldCounters.ends.length === 0 ? undefined : this.#countOf(tenant, one);
+      const countBefore = one.oldCounters.ends.length === 0 ? undefined : this.#countOf(to, one);
       const growth = one.seriesCount - (countBefore ?? Infinity);
       return growth > 0 ? { ...one, growth, series: seriesIn(reader, one.span) } : [];
     });
     if (grown.length === 0) return body;
-    const storedMs = await this.#lastTimesMs(tenant, reader, grown);
+    const storedMs = await this.#lastTimesMs(to, reader, grown);
     const starts = new Map<number, number>();
     for (const { series, growth, oldCounters } of grown) {
       const unstored = series.filter((one) => storedMs.get(one) === -Infinity);
@@ -58,28 +58,29 @@ export class NewCounters {
   }
 
   /** Call once the exports are stored, so that a retry finds its counters new again. */
-  remember(tenant: string, { exports }: Translation): void {
+  remember(to: Destination, { exports }: Translation): void {
     for (const one of exports) {
-      const count = Math.max(one.seriesCount, this.#countOf(tenant, one) ?? 0);
-      this.#seriesCounts.set(keyOf(tenant, one, minOf(one.startsMs)), count);
+      const count = Math.max(one.seriesCount, this.#countOf(to, one) ?? 0);
+      this.#seriesCounts.set(keyOf(to, one, minOf(one.startsMs)), count);
     }
   }
 
   /** A process is its resource and its earliest start time. A new series may have a still earlier one. */
-  #countOf(tenant: string, one: ResourceExport): number | undefined {
-    let count = this.#seriesCounts.get(keyOf(tenant, one, minOf(one.startsMs)));
+  #countOf(to: Destination, one: ResourceExport): number | undefined {
+    let count = this.#seriesCounts.get(keyOf(to, one, minOf(one.startsMs)));
     for (let at = 0; count === undefined && at < one.startsMs.length; at++)
-      count = this.#seriesCounts.get(keyOf(tenant, one, one.startsMs[at] as number));
+      count = this.#seriesCounts.get(keyOf(to, one, one.startsMs[at] as number));
     return count;
   }
 
   /** -Infinity for a series without a sample. One that is dropped or invalid is absent, and all are if ingesters cannot be read. */
   async #lastTimesMs(
-    tenant: string,
+    to: Destination,
     reader: ProtoReader,
     exports: readonly (ResourceExport & { readonly series: readonly Span[] })[],
   ): Promise<Map<Span, number>> {
     const { distributor, lastSamples } = this.#deps;
+    const { tenant, extraLabels } = to;
     const out = newWriter(1024);
     const probed: Span[] = [];
     for (const { series, startsMs } of exports) {
@@ -93,7 +94,7 @@ export class NewCounters {
     }
     const timesMs = new Map<Span, number>();
     try {
-      const { batch } = await distributor.rowsOf(tenant, out.written);
+      const { batch } = await distributor.rowsOf(tenant, out.written, extraLabels);
       const last = batch.seriesCount === 0 ? [] : await lastSamples(tenant, batch);
       for (const [at, [row]] of rowsByProbe(batch, probed.length).entries())
         if (row !== undefined)
@@ -106,8 +107,8 @@ export class NewCounters {
   }
 }
 
-function keyOf(tenant: string, { resourceHash }: ResourceExport, startMs: number): string {
-  return `${resourceHash} ${startMs} ${tenant}`;
+function keyOf(to: Destination, { resourceHash }: ResourceExport, startMs: number): string {
+  return `${resourceHash} ${startMs} ${to.tenant} ${to.extraLabels ? shortDigest(to.extraLabels.flat()) : ""}`;
 }
 
 /** What it writes is a few bytes per series longer than a body that is within its limit. */

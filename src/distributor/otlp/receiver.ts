@@ -2,6 +2,7 @@
 import { OpError } from "../../base/errors.ts";
 import { freeBytes } from "../../base/free-bytes.ts";
 import { QueryGate } from "../../base/query-gate.ts";
+import type { ExtraLabels } from "../../kernel/host/extra-labels.ts";
 import { jsonToProtobuf } from "../../wire/otlp/json.ts";
 import { ProtoWriter } from "../../wire/otlp/proto-writer.ts";
 import type { OtlpEncoding } from "../../wire/otlp/responses.ts";
@@ -21,6 +22,7 @@ export interface OtlpBody {
   readonly bytes: Buffer;
   readonly encoding: OtlpEncoding;
   readonly compression: Compression;
+  readonly extraLabels?: ExtraLabels | undefined;
   /** Whether the client has hung up. */
   readonly isAbandoned: () => boolean;
 }

@@ -1,5 +1,6 @@
 /** OTLP/HTTP for metrics, at Mimir's path and at Prometheus'. See docs/send/opentelemetry.md. */
 import type { FastifyInstance, FastifyReply, FastifyRequest } from "fastify";
+import { extraLabelsOfWrite } from "../../http/extra-labels.ts";
 import type { ErrorFormat } from "../../http/server.ts";
 import {
   CONTENT_TYPES,
@@ -43,7 +44,14 @@ export function registerOtlpRoutes(
     const compression = compressionOf(request) ?? "identity";
     const isAbandoned = (): boolean => reply.raw.destroyed;
     const loss = await otlp.store(
-      { tenant, bytes, encoding, compression, isAbandoned },
+      {
+        tenant,
+        bytes,
+        encoding,
+        compression,
+        isAbandoned,
+        extraLabels: extraLabelsOfWrite(request),
+      },
       { admission },
     );
     // For the request log and the tenants page, since the status will not show it.

@@ -31,6 +31,8 @@ export interface IntakeRows {
    * one of a pair that is one too many.
    */
   readonly ha?: { readonly numbers: Uint32Array; readonly pairs: readonly HaPair[] };
+  /** Each row's origin (assembly/intake/origins.ts). It is absent without relabelling and extra labels. */
+  readonly origins?: Uint32Array;
   /** Of series that were new to the table of known series; the others' are empty. */
   readonly labels?: { readonly bytes: Uint8Array; readonly offsets: Uint32Array };
   /** Absent if there are none. */
@@ -63,7 +65,7 @@ export interface IntakeCounts {
   readonly ignoredHistograms: number;
   readonly reducedHistograms: number;
   readonly decodedBytes: number;
-  /** In 2.0, an upper bound of the canonical label bytes of all series, unless relabelling adds some. */
+  /** In 2.0 or with extra labels, an upper bound of the canonical label bytes of all series, unless relabelling adds some. */
   readonly labelBytes: number;
 }
 
@@ -103,6 +105,8 @@ interface Decoded {
   /** Undefined: HA is off. */
   readonly pairs: readonly HaPair[] | undefined;
   readonly hasSymbols: boolean;
+  readonly hasOrigins: boolean;
+  readonly extraLabelBytes: number;
   readonly exemplarMetadataBytesMax: number;
 }
 
@@ -119,7 +123,7 @@ export function* readRows(control: DataView, decoded: Decoded): Work<IntakeRows>
   const rows = control.getUint32(Control.ROWS, true);
   const samples = control.getUint32(Control.ROW_SAMPLES, true);
   const latest = control.getBigInt64(Control.LATEST_TIME, true);
-  const counts = countsOf(control);
+  const counts = countsOf(control, decoded);
   const problems: SeriesProblem[] = [];
   for (let index = 0; index < control.getUint32(Control.PROBLEM_COUNT, true); index++) {
     problems.push(problemOf(control, Control.PROBLEMS + Control.PROBLEM_BYTES * index, decoded));
@@ -155,11 +159,18 @@ export function* readRows(control: DataView, decoded: Decoded): Work<IntakeRows>
       ? {}
       : { ha: { numbers: new Uint32Array(memory, output(Buffers.OUTPUT_HA_PAIRS), rows), pairs } }),
     ...(labels === undefined ? {} : { labels }),
+    ...(decoded.hasOrigins && {
+      origins: new Uint32Array(memory, output(Buffers.OUTPUT_ORIGINS), rows),
+    }),
   };
 }
 
-function countsOf(control: DataView): IntakeCounts {
+function countsOf(control: DataView, { extraLabelBytes, hasSymbols }: Decoded): IntakeCounts {
   const count = (at: number): number => control.getUint32(at, true);
+  const addedBytes = extraLabelBytes * count(Control.REQUEST_SERIES);
+  const sentBytes = count(
+    hasSymbols || addedBytes === 0 ? Control.LABEL_BYTES : Control.DECODED_BYTES,
+  );
   return {
     series: count(Control.REQUEST_SERIES),
     samples: count(Control.REQUEST_SAMPLES),
@@ -174,7 +185,7 @@ function countsOf(control: DataView): IntakeCounts {
     ignoredHistograms: count(Control.IGNORED_HISTOGRAMS),
     reducedHistograms: count(Control.REDUCED_HISTOGRAMS),
     decodedBytes: count(Control.DECODED_BYTES),
-    labelBytes: count(Control.LABEL_BYTES),
+    labelBytes: sentBytes + addedBytes,
   };
 }
 

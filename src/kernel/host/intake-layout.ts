@@ -11,6 +11,7 @@ export interface IntakeExports {
   resumeIntake(): number;
   setIntakeStep(bytes: number): void;
   intakeGuardsIntact(): number;
+  extraLabelsInput(lengthBytes: number): number;
   setRelabels(on: boolean): void;
   relabelOutput(lengthBytes: number): number;
   knownSeriesLimit(max: number): void;

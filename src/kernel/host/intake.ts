@@ -3,6 +3,7 @@ import { copyBytes, finish, type Work } from "../../base/work.ts";
 import * as Buffers from "../layout/intake-buffers.ts";
 import * as Code from "../layout/intake-codes.ts";
 import * as Control from "../layout/intake-control.ts";
+import { type ExtraLabels, extraLabelBytes, writeExtraLabels } from "./extra-labels.ts";
 import { HA_OFF, type HaControl, type HaLabels, type HaPair, readHaPairs } from "./ha-pairs.ts";
 import { type IntakeRows, listedCount, readRows } from "./intake-answer.ts";
 import { TooManyExemplarsAndMetadata } from "./intake-exemplars-metadata.ts";
@@ -52,6 +53,10 @@ export interface IntakeLimits {
   readonly ha?: HaLabels | undefined;
   /** Runs between HA and validation. Outcomes are remembered until `forgetTenant`. */
   readonly relabel?: RelabelSeries | undefined;
+  /** They are set before anything else looks at a series. */
+  readonly extraLabels?: ExtraLabels | undefined;
+  /** The body begins with this many bytes of series that are sums over their origins, and so have none. */
+  readonly summedBytes?: number | undefined;
   /** Absent: "1.0". */
   readonly format?: IntakeFormat;
   /** Absent: they are accepted without a limit. */
@@ -292,6 +297,7 @@ export class IntakeKernel {
     const wantedAt =
       wanted === undefined ? 0 : this.#kernel.intakeInput(Buffers.INPUT_WANTED, 4 * wanted.length);
     const ha = limits.ha === undefined ? undefined : this.#writeHaLabels(limits.ha);
+    writeExtraLabels(this.#kernel, limits.extraLabels);
     const memory = this.#kernel.memory.buffer;
     new Uint8Array(memory, tenantAt, known.name.length).set(known.name);
     if (wanted !== undefined) new Uint32Array(memory, wantedAt, wanted.length).set(wanted);
@@ -322,6 +328,8 @@ export class IntakeKernel {
       output: (which) => this.#kernel.intakeOutput(which),
       pairs: limits.ha === undefined || known.pairs.length === 0 ? undefined : known.pairs,
       hasSymbols: limits.format === "2.0",
+      extraLabelBytes: extraLabelBytes(limits.extraLabels),
+      hasOrigins: (limits.relabel ?? limits.extraLabels) !== undefined,
       exemplarMetadataBytesMax,
     });
   }
@@ -368,6 +376,7 @@ export class IntakeKernel {
     set(Control.GENERATION, generation);
     set(Control.MINUTE, limits.minute ?? 0);
     set(Control.KEEPS_EXCESS_PAIRS, Number(limits.ha?.keepsExcess === true));
+    set(Control.SUMMED_BYTES, limits.summedBytes ?? 0);
     set(Control.WANTS_ZEROS, Number(limits.wantsZeros === true));
   }
 

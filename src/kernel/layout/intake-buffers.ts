@@ -24,6 +24,10 @@ export const OUTPUT_EXEMPLARS: u32 = 12;
 export const OUTPUT_METADATA: u32 = 13;
 export const OUTPUT_START_AGES: u32 = 14;
 export const OUTPUT_SYMBOLS: u32 = 15;
+export const OUTPUT_ORIGINS: u32 = 16;
+
+/** An extra label begins with the u32 lengths of its name and its value. */
+export const EXTRA_LABEL_HEAD_BYTES: u32 = 8;
 
 // A symbol of remote write 2.0: its 128-bit hash, then two u32.
 export const SYMBOL_BYTES: u32 = 32;

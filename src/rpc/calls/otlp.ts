@@ -11,6 +11,11 @@ export interface DeltaOwner {
 const exportHead = z.object({
   encoding: z.enum(["protobuf", "json"]),
   compression: z.enum(["identity", "gzip", "zstd", "lz4"]),
+  /** Only a member with the capability "origins" reads them. */
+  extraLabels: z
+    .array(z.tuple([z.string(), z.string()]).readonly())
+    .readonly()
+    .optional(),
 });
 
 /** A request as its client sent it. */
@@ -37,8 +42,8 @@ export function otlpCalls(timeoutMs: number): Calls<DeltaOwner> {
       responseMaxBytes: 2 ** 20,
       request: {
         forTenant: true,
-        encode: ([{ tenant, bytes, encoding, compression }, signal]) => {
-          const head = Buffer.from(`${JSON.stringify({ encoding, compression })}\n`);
+        encode: ([{ tenant, bytes, encoding, compression, extraLabels }, signal]) => {
+          const head = Buffer.from(`${JSON.stringify({ encoding, compression, extraLabels })}\n`);
           return { tenant, body: Buffer.concat([head, bytes]), signal };
         },
         decode: ({ tenant, body, signal }) => {

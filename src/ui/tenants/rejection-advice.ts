@@ -45,6 +45,9 @@ const ADVICE: ReadonlyMap<string, Advice> = new Map(
     "sample-out-of-order": LATE,
     "sample-timestamp-too-old": LATE,
     "sample-in-deleted-range": { text: "Send them again when the series deletion has ended." },
+    "series-merged": {
+      text: "Change drop_labels, metric_relabel_configs or extra_label, so that a label tells the series apart.",
+    },
     "sample-duplicate-timestamp": {
       text: "No setting allows this: two senders or targets write the same series. Give them different labels.",
     },

@@ -8,6 +8,7 @@ import type { LastSample } from "../../../rpc/last-samples.ts";
 import type { Distributor } from "../../distributor.ts";
 import { newDeltaMetrics } from "../../metrics.ts";
 import type { PushOutcome } from "../../push-outcome.ts";
+import type { OtlpBody } from "../receiver.ts";
 import type { Omission } from "../translate.ts";
 import { type Probed, probeBody, probedStreams, storedSampleOf } from "./probe.ts";
 import type { RequestDeltas, RequestStream } from "./request-deltas.ts";
@@ -25,6 +26,9 @@ export interface ConverterDependencies {
   /** Lets the event loop turn. */
   readonly pause: () => Promise<void>;
 }
+
+/** It says where the series of a request are stored. */
+export type Destination = Pick<OtlpBody, "tenant" | "extraLabels">;
 
 export interface Converted {
   readonly outcome: PushOutcome;
@@ -65,11 +69,16 @@ export class DeltaConverter {
   }
 
   /** Requests that share a stream run one after the other. */
-  async convert(tenant: string, deltas: RequestDeltas, push: PushTotals): Promise<Converted> {
+  async convert(
+    { tenant, extraLabels }: Destination,
+    deltas: RequestDeltas,
+    push: PushTotals,
+  ): Promise<Converted> {
     const { clock, distributor } = this.#deps;
     const rows = await distributor.rowsOf(
       tenant,
       probeBody(deltas, validFromMs(distributor, tenant)),
+      extraLabels,
     );
     const probed = probedStreams(deltas, rows);
     const keys = probed.streams.map(({ key }) => `${key}${tenant}`);

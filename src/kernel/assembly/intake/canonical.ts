@@ -14,6 +14,8 @@
  * No memory is taken per series once the buffers have grown, and nothing becomes a string.
  */
 import { addressOf, capacityOf, newBuffer, reserve, SLACK_BYTES } from "../base/guarded-buffer";
+import { extraBytes, setExtraLabels } from "./extra-labels";
+import { addToOrigin, beginOrigin } from "./origins";
 import { relabelled, relabels, relabelSeries } from "./relabel";
 import {
   LABEL_DUPLICATE,
@@ -450,9 +452,15 @@ export function canonicalise(
   blamedSlot = 0;
   let code = decodeLabels(at, at + length);
   if (code < 0) return code;
+  beginOrigin();
+  if (extraBytes != 0 && labelCount <= LABELS_HARD_MAX) {
+    labelCount = setExtraLabels(labelSlots, labelCount);
+    length += extraBytes;
+  }
   code = takeHaLabels(addressOf(labelSlots), keepsReplica);
   if (code != SERIES_VALID) return code;
   if (relabels && labelCount != 0 && labelCount <= LABELS_HARD_MAX) {
+    for (let i: u32 = 0; i < labelCount; i++) addToOrigin(addressOf(labelSlots) + i * LABEL_SLOT_BYTES);
     const answer = relabelSeries(addressOf(labelSlots), labelCount);
     if (answer == RELABEL_DROPPED) return SERIES_DROPPED;
     if (answer != RELABEL_UNCHANGED) {

@@ -6,7 +6,7 @@
  *                the home of a slot is mark & mask, so deleting never looks at other entries
  *     entries    in segments of 16,384 × 48 bytes, addressed through a directory (they never move):
  *                0 raw h1 u64 · 8 raw h2 u64 · 16 id h1 u64 · 24 id h2 u64 · 32 ring token u32
- *                36 tenant u32 (0 = free) · 40 touched u8
+ *                36 tenant u32 (0 = free) · 40 touched u8 · 41 origin u24 (origins.ts)
  *                44 HA pair u32 (ha-pairs.ts; 0 = none), or DROPPED
  *                in a free entry: 16 next free entry + 1 u32
  *
@@ -133,6 +133,7 @@ export function insertSeries(
   idHigh: u64,
   token: u32,
   haPair: u32,
+  origin: u32 = 0,
 ): usize {
   if (liveCount >= entriesMax) return 0;
   if (slotCount == 0) {
@@ -147,7 +148,7 @@ export function insertSeries(
   store<u64>(at, idHigh, 24);
   store<u32>(at, token, 32);
   store<u32>(at, tenant, 36);
-  store<u32>(at, 1, 40);
+  store<u32>(at, 1 | (origin << 8), 40);
   store<u32>(at, haPair, 44);
   placeSlot(slots, slotCount - 1, entry);
   // Entries are reused, so the copying may have passed this one.

@@ -43,6 +43,8 @@ import {
 import { beginRequest, latestTime, prepareSeries, tenantName, wanted } from "./series";
 import { gathered, prepareSymbols, symbols, symbolsIntact } from "./symbols";
 import { isStepped, stepEnd } from "./steps";
+import { extraLabelsIntact } from "./extra-labels";
+import { originsAddress, originsIntact } from "./origins";
 import { relabelledIntact } from "./relabel";
 import { beginRequestV1, walkRequestV1 } from "./remote-write-v1";
 import { beginRequestV2, walkRequestV2 } from "./remote-write-v2";
@@ -76,6 +78,7 @@ import {
   OUTPUT_METADATA,
   OUTPUT_NEW_HA_PAIRS,
   OUTPUT_OFFSETS,
+  OUTPUT_ORIGINS,
   OUTPUT_START_AGES,
   OUTPUT_TIMES,
   OUTPUT_TOKENS,
@@ -138,6 +141,7 @@ export function intakeOutput(which: u32): usize {
   if (which == OUTPUT_EXEMPLARS) return addressOf(exemplarList);
   if (which == OUTPUT_METADATA) return addressOf(metadataList);
   if (which == OUTPUT_START_AGES) return addressOf(startAges);
+  if (which == OUTPUT_ORIGINS) return originsAddress();
   return addressOf(symbols);
 }
 
@@ -159,6 +163,8 @@ export function intakeGuardsIntact(): u32 {
     guardIntact(haLabels) &&
     newHaPairsIntact() &&
     relabelledIntact() &&
+    extraLabelsIntact() &&
+    originsIntact() &&
     rowGuardsIntact() &&
     symbolsIntact() &&
     histogramsIntact() &&

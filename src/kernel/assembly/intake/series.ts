@@ -7,6 +7,9 @@
  * alone. The rest goes on.
  */
 import { blamedSlot, canonical, canonicalise, canonicalLength, haClusterLength } from "./canonical";
+import { extraBytes, seededWithExtraLabels } from "./extra-labels";
+import { putOrigin, seriesOrigin } from "./origins";
+import { relabels } from "./relabel";
 import { fieldTag, payloadAt, readField } from "./fields";
 import { addressOf, newBuffer } from "../base/guarded-buffer";
 import { internHaPair, UNTRACKED } from "./ha-pairs";
@@ -32,6 +35,7 @@ import {
   dropDuplicates,
   firstDuplicate,
   growSamples,
+  rowCount,
   sampleCapacity,
   sampleCount,
   startAges,
@@ -43,6 +47,7 @@ import { DROPPED, findSeries, insertSeries } from "./known-series";
 import { tokenOf } from "./ring-token";
 import { readSample, sampleStartTime, sampleTime, sampleValue } from "./sample";
 import {
+  DECODED_BYTES_MAX,
   DROPPED_EXEMPLARS,
   HA_CLUSTER_BYTES,
   HA_PAIRS,
@@ -61,6 +66,7 @@ import {
   REQUEST_SERIES,
   SERIES_WITH_DUPLICATES,
   START_TIMES,
+  SUMMED_BYTES,
   TENANT_NAME_BYTES,
   TENANT_NUMBER,
   TIME_MAX,
@@ -73,6 +79,7 @@ import {
 } from "../../layout/intake-control";
 import {
   DUPLICATE_TIMESTAMPS,
+  LABELS_TOO_LARGE,
   MALFORMED,
   METRIC_NAME_MISSING,
   SERIES_DROPPED,
@@ -110,6 +117,7 @@ let resend: bool = false;
 /** Rows have a column of pairs only from the tenant's first pair on. */
 let hasPairs: bool = false;
 let capacity: u32 = 0;
+let hasOrigins: bool = false;
 
 // Of the series. Its samples are [sampleCount, count): kept, or forgotten by leaving sampleCount as it is.
 let seriesAt: usize = 0;
@@ -144,7 +152,8 @@ export function beginRequest(start: usize, version2: bool): void {
   timeMax = <i64>load<f64>(control, TIME_MAX);
   timeMin = <i64>load<f64>(control, TIME_MIN);
   tenant = load<u32>(control, TENANT_NUMBER);
-  tenantSeed = hashSeed ^ (<u64>tenant * 0x9e3779b97f4a7c15);
+  tenantSeed = seededWithExtraLabels(hashSeed ^ (<u64>tenant * 0x9e3779b97f4a7c15));
+  hasOrigins = relabels || extraBytes != 0;
   resend = load<u32>(control, IS_RESEND) != 0;
   hasPairs = load<u16>(control, HA_CLUSTER_BYTES) != 0 && load<u16>(control, HA_PAIRS) != 0;
   capacity = sampleCapacity();
@@ -302,6 +311,7 @@ export function finishSeries(rawLow: u64, rawHigh: u64, found: usize, labelsAt: 
   const floats = count - sampleCount;
   add(REQUEST_SAMPLES, floats);
   isSeriesValid = false;
+  if (hasOrigins && <u64>extraBytes * setting(REQUEST_SERIES) > <u64>setting(DECODED_BYTES_MAX)) return LABELS_TOO_LARGE;
   const entry = found != 0 ? found : lookUpSeries(rawLow, rawHigh);
   // Whether `canonical` has this series' labels.
   let hasLabels = entry == 0;
@@ -336,7 +346,7 @@ export function finishSeries(rawLow: u64, rawHigh: u64, found: usize, labelsAt: 
     token = ringToken(idLow, idHigh);
     // The resend pass works by the limits of the first one, which may be others by now: it teaches the table nothing.
     if (!resend && haPair != HA_PAIR_REFUSED) {
-      insertSeries(rawLow, rawHigh, tenant, idLow, idHigh, token, haPair);
+      insertSeries(rawLow, rawHigh, tenant, idLow, idHigh, token, haPair, seriesOrigin());
     }
   }
   const keepsReplica = haPair == UNTRACKED;
@@ -372,6 +382,10 @@ export function finishSeries(rawLow: u64, rawHigh: u64, found: usize, labelsAt: 
   }
   appendLabels(sendsLabels);
   if (hasPairs) appendHaPair(haPair);
+  if (hasOrigins) {
+    const origin = entry != 0 ? load<u32>(entry, 40) >> 8 : seriesOrigin();
+    putOrigin(rowCount, <u32>(seriesAt - decodedAt) < setting(SUMMED_BYTES) ? 0 : origin);
+  }
   if (hasHistograms) appendMessages(count);
   appendRow(idLow, idHigh, token, count);
   latestTime = max<i64>(latestTime, latest);
