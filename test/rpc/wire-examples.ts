@@ -214,6 +214,10 @@ const QUERIES: Example[] = [
   ["cancel", [{ tenants: ["t"], id: "i" }], { isCanceled: true }],
 ];
 
+const ORIGINS: Example[] = [
+  ["judge", ["t", Float64Array.of(1, 2, 3, 4, 5, 6, 1)], Uint8Array.of(1)],
+];
+
 const OTLP: Example[] = [
   [
     "export",
@@ -238,6 +242,7 @@ export const EXAMPLES = {
   SIDECAR_EXEMPLARS,
   INGESTER_EXEMPLARS,
   REPAIR,
+  ORIGINS,
   QUERIER,
   RULER,
   MEMBER,

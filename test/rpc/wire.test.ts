@@ -19,6 +19,7 @@ import {
 } from "../../src/rpc/calls/exemplars-metadata.ts";
 import { FLUSH_CALLS } from "../../src/rpc/calls/flush.ts";
 import { MARKER_CALLS } from "../../src/rpc/calls/markers.ts";
+import { originCalls } from "../../src/rpc/calls/origins.ts";
 import { otlpCalls } from "../../src/rpc/calls/otlp.ts";
 import { QUERIES_CALLS } from "../../src/rpc/calls/queries.ts";
 import { REPAIR_CALLS } from "../../src/rpc/calls/repair.ts";
@@ -91,6 +92,7 @@ const SERVICES: Record<keyof typeof EXAMPLES, Service> = {
     routes: (standIn) => sidecarExemplarRoutes(addressed(standIn)),
   },
   REPAIR: plain(REPAIR_CALLS),
+  ORIGINS: plain(originCalls(7_000)),
   QUERIER: {
     routes: (querier) =>
       new QuerierServer({ querier, reader: querier, clock: new TestClock() }).routes,
