@@ -148,9 +148,8 @@ export class Decoder {
     }
     if (rows.kind !== "rows") return unreadable(rows, format, decodedBytesMax);
     this.#largestRequestBytes = Math.max(this.#largestRequestBytes, rows.counts.decodedBytes);
-    const { version } = this.#deps.limits;
     const labelsOf = (wanted: Uint32Array): ByteColumn =>
-      this.#decodeLabels(request, forKernel, version, wanted);
+      this.#decodeLabels(request, forKernel, limits, wanted);
     const batch = copyRows(rows, tenant, labelsOf);
     this.#deps.noteGarbage?.(sizeBytesOf(batch));
     return decoded(rows, batch);
@@ -180,11 +179,12 @@ export class Decoder {
   #decodeLabels(
     { tenant, body }: Request,
     limits: IntakeLimits,
-    limitsVersion: number,
+    tenantLimits: Limits,
     wanted: Uint32Array,
   ): ByteColumn {
-    // Under other limits the body may give other rows.
-    if (this.#deps.limits.version !== limitsVersion) {
+    // Under other rules the body may give other rows. An HA standby's push is kept for long, so other reloads must not count.
+    const now = this.#deps.limits.forTenant(tenant);
+    if (now !== tenantLimits && seriesRules(now) !== seriesRules(tenantLimits)) {
       throw new OpError("unavailable", "the tenant's limits changed while the request was stored");
     }
     const rows = this.kernel.decodeWithLabels(tenant, body, limits, wanted);

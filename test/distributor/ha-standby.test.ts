@@ -161,6 +161,14 @@ test("without memory a standby is told to retry, until the elected replica has p
   assert.deepEqual(await pair.seconds(), [0, 15, 30, 34]);
 });
 
+test("kept samples outlast a reload of the limits", async () => {
+  await using pair = await started();
+  await pair.play(scrapes("a", every(15, 0, 45)), scrapes("b", [64]));
+  pair.cluster.setDistributorLimits({ ingestionRate: 1e6 });
+  await pair.play(scrapes("b", [79]));
+  assert.deepEqual(await pair.seconds(), [...every(15, 0, 45), 64, 79]);
+});
+
 test("a failover in a backlog skips nothing if the replicas send to different distributors", async () => {
   await using pair = await started({ distributors: 2 });
   const backlog = (replica: string, seconds: readonly number[], to: number) => {
