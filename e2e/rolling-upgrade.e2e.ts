@@ -214,17 +214,16 @@ test("a cluster under load is upgraded and rolled back, and no write or query fa
 
   for (const node of inOrder(cluster)) await load.replace(node, undefined);
   assert.ok(overheard().includes(TOKEN));
-  const withToken = fetch(
-    `http://127.0.0.1:${cluster.node("ingester-2").place.rpcPort}/rpc/v1/health`,
-    {
-      headers: { authorization: `Bearer ${TOKEN}`, "x-muninn-cluster": "e2e" },
-    },
-  );
+  const health = `http://127.0.0.1:${cluster.node("ingester-2").place.rpcPort}/rpc/v1/health`;
+  // The member refuses it once gossip has told it that the last old member is gone.
+  await pollUntil("the overheard token to be refused", 60_000, async () => {
+    const headers = { authorization: `Bearer ${TOKEN}`, "x-muninn-cluster": "e2e" };
+    return (await fetch(health, { headers })).status === 401 || undefined;
+  });
   await assertNoWarnings(cluster, "upgraded");
   await cluster.node("ingester-1").muninn.flush();
   await compacted(cluster.node("compactor-1").muninn);
   await load.check("upgraded");
-  assert.equal((await withToken).status, 401);
   const encrypted = overheard();
   assert.ok(encrypted.length > 10_000);
   assert.ok(!/Bearer|HTTP\/1|team-b|__name__/.test(encrypted), "clear text after the upgrade");
