@@ -25,12 +25,14 @@ export const walSync: BenchProgram = {
       const flags = [...ORDINARY_FLAGS, `-ingester.wal.sync=${sync}`];
       await using cluster = await Cluster.start({ members: 3, flags });
       const { cpuPerMillion, latenciesMs } = await costOf(load, cluster, cluster.writeUrls);
-      const add = (name: string, unit: string, value: number): void =>
-        table.add(MUNINN.name, { id: `wal-sync-${sync}-${name}`, unit }, value);
-      add("cpu", "CPU-s", cpuPerMillion);
-      add("p99", "ms", quantile(latenciesMs, 0.99));
-      add("memory", "MiB", peakResidentBytes(cluster.distributor.pid) / 2 ** 20);
-      add("syncs", "syncs", await cluster.distributor.metric(SYNCS));
+      const add = (name: string, what: string, unit: string, value: number): void => {
+        const id = `wal-sync-${sync}-${name}`;
+        table.add(MUNINN.name, { id, what: `${what} with \`${sync}\``, unit }, value);
+      };
+      add("cpu", "CPU per million samples", "CPU-s", cpuPerMillion);
+      add("p99", "Push latency, p99,", "ms", quantile(latenciesMs, 0.99));
+      add("memory", "Peak memory of a member", "MiB", peakResidentBytes(cluster.distributor.pid) / 2 ** 20);
+      add("syncs", "Syncs of a member", "syncs", await cluster.distributor.metric(SYNCS));
       costs.push(cpuPerMillion);
     }
     table.add(MUNINN.name, RATIO, (costs[1] ?? 0) / (costs[0] ?? 0));
