@@ -44,7 +44,9 @@ const ADVICE: ReadonlyMap<string, Advice> = new Map(
     "too-far-in-past": { limits: ["past_grace_period"] },
     "sample-out-of-order": LATE,
     "sample-timestamp-too-old": LATE,
-    "sample-in-deleted-range": { text: "Send them again when the series deletion has ended." },
+    "sample-in-deleted-range": {
+      text: "If they are corrections, end the series deletion with finish_deletion, and send them again.",
+    },
     "series-merged": {
       text: "Change drop_labels, metric_relabel_configs or extra_label, so that a label tells the series apart.",
     },
