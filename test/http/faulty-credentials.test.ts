@@ -131,6 +131,7 @@ test("a half-written, empty or missing file costs no samples, and the operator s
   const { expect } = await start(t);
   const half = HEAD + READER.slice(0, 40);
   await expect(half, { "leaver read": 401, "sender write": 503, "ops status": 200 });
+  await expect(GOOD, { "sender write": 200 });
   for (const text of ["", "\n", undefined]) {
     await expect(text, {
       "leaver read": 503,
@@ -143,4 +144,10 @@ test("a half-written, empty or missing file costs no samples, and the operator s
   await expect("credentials:\n", { "leaver read": 401, "leaver write": 503 });
   await expect(`credentials:\n${SENDER}oops`, { "ops status": 401 });
   await expect(GOOD, { "leaver read": 200, "ops flush": 200 });
+});
+
+test("a token that a faulty file removed stays refused when the file is then emptied or moved away", async (t) => {
+  const { expect } = await start(t);
+  const refused = { "ops status": 401, "leaver write": 503, "sender write": 200 };
+  for (const text of [`credentials:\n${SENDER}oops`, "", undefined]) await expect(text, refused);
 });

@@ -39,6 +39,7 @@ export class AccessGuard {
   /** When each credential with an expiry was last used, since the file was loaded. */
   readonly #usedMs = new Map<Holder, number>();
   #lastGood: readonly Credential[] = [];
+  #inForce: readonly Credential[] = [];
   #isFileFaulty = false;
   #wrongLoggedMs = Number.NEGATIVE_INFINITY;
   #wrongCount = 0;
@@ -57,13 +58,15 @@ export class AccessGuard {
     this.#authenticator.replace(credentials);
     this.#usedMs.clear();
     this.#lastGood = credentials;
+    this.#inForce = credentials;
     this.#isFileFaulty = false;
     return credentialsDigest(credentials);
   }
 
   /** Takes a text that `load` has refused, and applies what it takes away, until the next `load`. */
   narrow(text: string): void {
-    this.#authenticator.replace(remainingCredentials(this.#lastGood, text));
+    this.#inForce = remainingCredentials(this.#lastGood, this.#inForce, text);
+    this.#authenticator.replace(this.#inForce);
     this.#isFileFaulty = true;
   }
 

@@ -15,9 +15,13 @@ const ENTRY_START = /^(?=[ \t]*-[ \t]*\{?[ \t]*["']?\w+["']?[ \t]*:)/m;
 const COMMENT = /(?<=^|[ \t])#.*/gm;
 
 /** `text` is empty if the file cannot be read. */
-export function remainingCredentials(lastGood: readonly Credential[], text: string): Credential[] {
-  // An empty file says nothing about who was to be removed.
-  if (text.trim() === "") return lastGood.map((one) => ({ ...one, isInDoubt: true }));
+export function remainingCredentials(
+  lastGood: readonly Credential[],
+  inForce: readonly Credential[],
+  text: string,
+): Credential[] {
+  // An empty file says nothing about who was to be removed or restored.
+  if (text.trim() === "") return inForce.map((one) => ({ ...one, isInDoubt: true }));
   const written = new Set(hashesIn(text.replaceAll(COMMENT, "")).map(keyOf));
   const entries = Map.groupBy(entriesOf(text), ({ hash }) => hash && keyOf(hash));
   return lastGood.flatMap((one) => {
