@@ -1,8 +1,10 @@
 /** Deleted and expired series leave every file of an ingester within a day, however little it is sent. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { DeletedTenants } from "../../src/blocks/deleted-tenants.ts";
 import { changeDeletions, finalizeDeletions } from "../../src/blocks/deletions/deletions-store.ts";
 import { confirmerOf } from "../../src/replication/deletion-confirmations.ts";
+import { SILENT } from "../testkit/loggers.ts";
 import { MemoryBucket } from "../testkit/memory-bucket.ts";
 import { MemoryFileSystem } from "../testkit/memory-file-system.ts";
 import { TestClock } from "../testkit/test-clock.ts";
@@ -92,4 +94,23 @@ for (const why of ["a deletion", "retention"]) {
       assert.deepEqual(await node.files.list("/data/wal"), segments, "an idle log is left alone");
     });
   }
+}
+
+for (const isFlushed of [false, true]) {
+  test(`a deleted tenant leaves a quiet ingester's ${isFlushed ? "blocks" : "head"} and WAL, and others stay [slow]`, async () => {
+    const [bucket, clock] = [new MemoryBucket(), new CoarseClock(START_MS)];
+    const deletedTenants = new DeletedTenants({ bucket, clock, logger: SILENT });
+    await deletedTenants.refresh();
+    const ingester = { maintenancePeriodMs: HOUR_MS / 4, shipIntervalMs: HOUR_MS / 4 };
+    const node = await IngesterFixture.start({ bucket, clock, ingester, deps: { deletedTenants } });
+    const labels = { __name__: "signups", email: EMAIL };
+    await node.push("t", [{ labels, samples: [[START_MS, VALUE]] }]);
+    await node.push("other", [{ labels: { __name__: "up" }, samples: [[START_MS, 1]] }]);
+    if (isFlushed) await node.during(node.ingester.flush());
+    assert.notDeepEqual(await filesWithTraces(node.files), []);
+    await deletedTenants.record("t", clock.nowMs() + 1);
+    await clock.advance(HOUR_MS / 2);
+    assert.deepEqual(await filesWithTraces(node.files), []);
+    assert.deepEqual(Object.keys(await node.read("other")), ["__name__=up"]);
+  });
 }

@@ -124,42 +124,48 @@ test("the member records of release 0.3.0 are not taken for disk records", async
   assert.deepEqual(await recordsOf(bucket), []);
 });
 
-test("a disk record", async () => {
-  const [bucket, logger, id] = [new MemoryBucket(), new MemoryLogger(), "d0123456789abcdef"];
-  const manifest = new Manifest("/tsdb", { files: new MemoryFileSystem(), logger });
-  await manifest.load();
-  const section = manifest.section("disk", diskSection);
-  await section.set({ id, issued: 6, confirmed: 0 });
-  const metadata = withState({}, { progressMs: 1_700_000_060_000 });
-  const own = { zone: "z", registeredAtMs: WRITER.epochMs, hasData: true, metadata };
-  await new DiskRecords({
-    isSingleProcess: true,
-    bucket,
-    section,
-    member: {
-      instance: instance(WRITER.id, own),
-      earlierTokens: undefined,
-      isClone: false,
-      damagedAtMs: undefined,
-      publishState: async () => {},
-      reportLoss: async () => assert.fail("nothing is lost"),
-    },
-    ring: EMPTY_RING,
-    isFlushed: () => false,
-    readWalEnd: async () => undefined,
-    onBucketBehind: async () => assert.fail("the bucket has not gone back"),
-    clock: new TestClock(1_700_000_120_000),
-    random: new SeededRandom(1),
-    logger,
-  }).refresh();
-  assert.equal(keyOf(id), `__mimir_cluster/muninn-writers/disk-${id}.json`);
-  assert.equal(
-    Buffer.from((await bucket.get(keyOf(id), 4096)) ?? []).toString(),
-    golden("disk-record").toString(),
-  );
-  const [record] = await recordsOf(bucket);
-  assert.deepEqual(record?.content, JSON.parse(golden("disk-record").toString()));
-});
+for (const [name, url] of [
+  ["disk-record", undefined],
+  ["disk-record-url", () => "http://127.0.0.1:8080"],
+] as const) {
+  test(`a disk record, as in ${name}`, async () => {
+    const [bucket, logger, id] = [new MemoryBucket(), new MemoryLogger(), "d0123456789abcdef"];
+    const manifest = new Manifest("/tsdb", { files: new MemoryFileSystem(), logger });
+    await manifest.load();
+    const section = manifest.section("disk", diskSection);
+    await section.set({ id, issued: 6, confirmed: 0 });
+    const metadata = withState({}, { progressMs: 1_700_000_060_000 });
+    const own = { zone: "z", registeredAtMs: WRITER.epochMs, hasData: true, metadata };
+    await new DiskRecords({
+      isSingleProcess: true,
+      bucket,
+      section,
+      member: {
+        instance: instance(WRITER.id, own),
+        earlierTokens: undefined,
+        isClone: false,
+        damagedAtMs: undefined,
+        publishState: async () => {},
+        reportLoss: async () => assert.fail("nothing is lost"),
+      },
+      ring: EMPTY_RING,
+      isFlushed: () => false,
+      url,
+      readWalEnd: async () => undefined,
+      onBucketBehind: async () => assert.fail("the bucket has not gone back"),
+      clock: new TestClock(1_700_000_120_000),
+      random: new SeededRandom(1),
+      logger,
+    }).refresh();
+    assert.equal(keyOf(id), `__mimir_cluster/muninn-writers/disk-${id}.json`);
+    assert.equal(
+      Buffer.from((await bucket.get(keyOf(id), 4096)) ?? []).toString(),
+      golden(name).toString(),
+    );
+    const [record] = await recordsOf(bucket);
+    assert.deepEqual(record?.content, JSON.parse(golden(name).toString()));
+  });
+}
 
 test("an adoption", async () => {
   const bucket = new MemoryBucket({ nowMs: () => 5 });

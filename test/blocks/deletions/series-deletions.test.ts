@@ -45,6 +45,13 @@ test("golden bytes", () => {
   assert.deepEqual(decodeDeletions(bytes, FILE), LIST);
 });
 
+test("golden bytes with the key `closed` of release 0.6.0", () => {
+  const golden = GOLDEN.replace('"crc32c"', '"closed":["01ARZ3NDEKTSV4RRFFQ69G5FAV"],"crc32c"');
+  const list = { ...LIST, deletions: [{ ...DELETION, isClosed: true }] };
+  assert.equal(new TextDecoder().decode(encodeDeletions(list)), golden);
+  assert.deepEqual(decodeDeletions(Buffer.from(golden), FILE), list);
+});
+
 test("a later version is told apart from damage", () => {
   const text = GOLDEN.replace('"version":1', '"version":2');
   assert.match(refusal(new TextEncoder().encode(text)), /version 2; this program reads version 1/);
