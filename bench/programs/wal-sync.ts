@@ -31,7 +31,12 @@ export const walSync: BenchProgram = {
       };
       add("cpu", "CPU per million samples", "CPU-s", cpuPerMillion);
       add("p99", "Push latency, p99,", "ms", quantile(latenciesMs, 0.99));
-      add("memory", "Peak memory of a member", "MiB", peakResidentBytes(cluster.distributor.pid) / 2 ** 20);
+      add(
+        "memory",
+        "Peak memory of a member",
+        "MiB",
+        peakResidentBytes(cluster.distributor.pid) / 2 ** 20,
+      );
       add("syncs", "Syncs of a member", "syncs", await cluster.distributor.metric(SYNCS));
       costs.push(cpuPerMillion);
     }
