@@ -41,7 +41,8 @@ export async function writePart(
   { ulid, compaction, thanos }: BlockMeta,
   range: BlockRange,
 ): Promise<BlockMeta> {
-  const { block, close } = await openLocalBlock(files, `${directory}/${ulid}`);
+  const opened = await openLocalBlock(files, `${directory}/${ulid}`);
+  const { block } = opened;
   try {
     const only = { refs: await block.refs([]), range: inclusive(range) };
     const merger = new ChunkMerger();
@@ -66,7 +67,7 @@ export async function writePart(
       compaction: { level, sources: [own], ...(hints && { hints }) },
     };
   } finally {
-    await close();
+    await opened.close();
   }
 }
 

@@ -115,7 +115,8 @@ test("the Operator's replicas and those without a cluster count once, and its sh
   assert.deepEqual(await query("sum(agent)"), ["2"]);
   assert.deepEqual(await query("sum(daemon)"), ["2"]);
   assert.deepEqual(await query("sum(count_over_time(bare[1h]))"), ["16"]);
-  assert.deepEqual((await federate("rule")).map((line) => line.split(" ")[1]).sort(), ["12", "30"]);
+  const values = (await federate("rule")).map((line) => line.split(" ")[1] ?? "");
+  assert.deepEqual(values.sort(), ["12", "30"]);
   await stop();
 });
 

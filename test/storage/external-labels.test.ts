@@ -148,7 +148,7 @@ test("a series' own label wins in every read and deletion, as if it had been pus
 });
 
 test("a selector that needs too many reads is refused", () => {
-  const names = [..."abcdefg"];
+  const names = "abcdefg".split("");
   const matchers = names.map((name): Matcher => ({ type: "!~", name, value: "|x" }));
   const external = Object.fromEntries(names.map((name) => [name, "1"]));
   assert.equal(storedMatcherSets(matchers.slice(1), external).length, 64);

@@ -68,7 +68,7 @@ async function flushThrough(
   bucket: Bucket,
   open: readonly DiskRecord[],
 ): Promise<string | undefined> {
-  const query = tenant === undefined ? "" : `?${new URLSearchParams({ tenant })}`;
+  const query = tenant === undefined ? "" : `?${new URLSearchParams({ tenant }).toString()}`;
   const answer = await http
     .request({
       method: "POST",
