@@ -116,8 +116,11 @@ function recurringGapMs(gaps: readonly Gap[], sentMs: number): number | undefine
   let longestMs = 0;
   for (const last of gaps) {
     const beforeMs = 2 * last.fromMs - sentMs;
-    const before = gaps.find((one) => one !== last && Math.abs(one.fromMs - beforeMs) <= JITTER_MS);
-    longestMs = Math.max(longestMs, Math.min(last.lengthMs, before?.lengthMs ?? 0));
+    // A short gap can begin within the jitter of a long one, so every match counts.
+    for (const before of gaps) {
+      if (before === last || Math.abs(before.fromMs - beforeMs) > JITTER_MS) continue;
+      longestMs = Math.max(longestMs, Math.min(last.lengthMs, before.lengthMs));
+    }
   }
   return longestMs > 0 ? longestMs : undefined;
 }

@@ -84,6 +84,21 @@ test("an alert has no warning between the pushes of a rare sender, or if only th
   }
 });
 
+test("an alert has no warning between the pushes of two senders that push within seconds of each other", async () => {
+  const world = new World();
+  world.scripts.set("up == 0", () => [sample({})]);
+  await world.start("a");
+  for (let second = 5; second <= 600; second += 60) {
+    for (const at of [second, second + 2.5]) {
+      await world.until(at);
+      world.senders.note(world.clock.nowMs(), () => world.clock.nowMs());
+    }
+    // The pace is known after two periods.
+    if (second === 125) await world.put([TARGET_DOWN], { interval: "10s" });
+  }
+  assert.deepEqual(new Set(world.sent.map((one) => one.annotations.length)), new Set([1]));
+});
+
 test("the warning reaches Alertmanager, the API and the page from a process whose disk is full [slow]", async () => {
   const disk = new MemoryFileSystem();
   const flags = ["-ruler.alertmanager-url=http://alertmanager.test"];
