@@ -1,6 +1,7 @@
 /** Collects the state that an ingester publishes in its ring entry from the components that know it. */
 
 import { resolve } from "node:path";
+import { isDeepStrictEqual } from "node:util";
 import { maxOf, minOf } from "../base/arrays.ts";
 import { within } from "../base/deadline.ts";
 import { CorruptionError } from "../base/errors.ts";
@@ -26,6 +27,7 @@ import { DiskRecords, diskSection } from "../replication/disk-records.ts";
 import { UploadProgress } from "../replication/look-back.ts";
 import type { RingMember } from "../replication/ring-member.ts";
 import type { ReplicaState } from "../replication/state.ts";
+import { stateOf } from "../replication/state.ts";
 import { ReplicaStatePublisher } from "../replication/state-publisher.ts";
 import { tenantFilter } from "../replication/tenant-filter.ts";
 import { readWalEnd } from "../replication/wal-end.ts";
@@ -103,7 +105,12 @@ export function bucketRecords(
   const coverage: Coverage = new Coverage({
     ...{ bucket, clock, logger },
     section: manifest.section("coverage", coverageSection),
-    publish: (missingBlocks) => member.publishState({ missingBlocks }),
+    publish: async (missingBlocks) => {
+      const isSame = isDeepStrictEqual(stateOf(member.instance ?? {}).missingBlocks, missingBlocks);
+      await member.publishState({ missingBlocks });
+      // A sync of the records can be the caller, so this must not wait for the next one.
+      if (!isSame) void records.refresh();
+    },
     localBlocks: (tenant) => ingester.localData.tenants.getLive(tenant)?.blocks.metas ?? [],
     onlyReplicaSinceMs: (tenant) => {
       const local = isSingleProcess ? ingester.localData.tenants.getLive(tenant) : undefined;

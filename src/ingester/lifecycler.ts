@@ -246,7 +246,8 @@ export class Lifecycler {
     if (tenants.length === 0) await ingester.flush();
     for (const tenant of tenants) await ingester.flush(tenant);
     await records?.refresh();
-    await this.#deps.coverage?.refresh();
+    // A tool that has asked for the flush reads the missing ranges from the record.
+    if (await this.#deps.coverage?.refresh()) await records?.refresh();
   }
 
   /** Flushes, leaves the ring for good and stops the ingester; the process stays, and is not ready any more. */

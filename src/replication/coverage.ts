@@ -130,10 +130,12 @@ export class Coverage {
     await this.#task.run(this.#loaded.missing.length > 0 ? WAIT_MS : 0);
   }
 
-  /** Compares the missing ranges with the bucket again. Call after a flush. */
-  async refresh(): Promise<void> {
+  /** Compares the missing ranges with the bucket again. Call after a flush. Returns whether there were any. */
+  async refresh(): Promise<boolean> {
     this.#comparedAtMs = Number.NEGATIVE_INFINITY;
-    if (this.#loaded.missing.length > 0) await this.#task.run(WAIT_MS);
+    const hasMissing = this.#loaded.missing.length > 0 || this.#gap !== undefined;
+    if (hasMissing) await this.#task.run(WAIT_MS);
+    return hasMissing;
   }
 
   async stop(): Promise<void> {
@@ -330,7 +332,7 @@ function hullOf(missing: readonly Hole[]): NonNullable<ReplicaState["missingBloc
   };
 }
 
-function missingText({ fromMs, untilMs }: { fromMs: number; untilMs: number }): string {
+export function missingText({ fromMs, untilMs }: { fromMs: number; untilMs: number }): string {
   const [from, until] = [fromMs, untilMs].map((ms) => new Date(ms).toJSON());
   return `the bucket was emptied, exchanged or restored, and lacks blocks that it had between ${from} and ${until}; correct blocks_storage if it is wrong, copy those blocks, or run \`${ADOPT}\` with the server's storage flags to give them up`;
 }

@@ -29,6 +29,10 @@ const schema = z.object({
   flushed: z.boolean().default(false),
   /** The HTTP address on its own machine, at which tools ask for a flush. */
   url: z.string().optional(),
+  /** The blocks that the bucket had and lacks, as in the ring entry, which tools cannot read. */
+  missing: z
+    .object({ from_ms: z.number(), until_ms: z.number(), tenant_filter: z.string() })
+    .optional(),
 });
 
 export type RecordContent = z.infer<typeof schema>;

@@ -2,6 +2,7 @@
  * Keeps this disk's record in the bucket, and publishes what other disks' records imply (docs/internals/formats/disk-records.md). A
  * record that is ahead of its disk shows that the disk was restored. One that is behind shows that the bucket was.
  */
+import { isDeepStrictEqual } from "node:util";
 import * as z from "zod";
 import type { Clock } from "../base/clock.ts";
 import type { Logger } from "../base/logger.ts";
@@ -298,9 +299,16 @@ export class DiskRecords {
       (weakest, one) => (isWeaker(one, weakest) ? one : weakest),
     );
     const hasPush = this.#hasPush && !(flushed && stored?.flushed && !this.#hasUpload);
+    const { missingBlocks: lost } = stateOf(own);
+    const missing = lost && {
+      from_ms: lost.fromMs,
+      until_ms: lost.untilMs,
+      tenant_filter: lost.tenantFilter,
+    };
     const isSame =
       stored?.id === own.id &&
       stored.flushed === flushed &&
+      isDeepStrictEqual(stored.missing, missing) &&
       (flushed || !isWeaker(quorum, stored.quorum));
     this.#isOpen = stored !== undefined && !stored.flushed;
     if (isSame && !hasPush && !this.#hasUpload && this.#disk.confirmed > 0) return true;
@@ -327,6 +335,7 @@ export class DiskRecords {
         until_ms: hasNews ? untilMs : (stored?.until_ms ?? 0),
         flushed,
         url: this.#deps.url?.(),
+        missing,
       };
       await this.#put(id, JSON.stringify(content));
       this.#isOpen = !flushed;

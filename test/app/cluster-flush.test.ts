@@ -3,13 +3,15 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { CommandMachine } from "../../src/cli/command.ts";
 import { flushOf } from "../../src/cli/tool/bucket/flush.ts";
+import { exportTenant } from "../../src/cli/tool/export/exporter.ts";
 import { tool } from "../../src/cli/tool/tool.ts";
 import { defaultConfig } from "../../src/config/defaults.ts";
+import { adopt } from "../../src/replication/adoption.ts";
 import type { HttpRequest } from "../../src/sys/http-client.ts";
 import { MemoryFileSystem } from "../testkit/memory-file-system.ts";
 import type { TestClock } from "../testkit/test-clock.ts";
 import { during, newApp, push } from "./app-fixture.ts";
-import { addressOf, blocksOf, copy, newSite, TENANT } from "./bucket-fixture.ts";
+import { addressOf, blocksOf, copy, HOUR_MS, MISSING, newSite, TENANT } from "./bucket-fixture.ts";
 
 /** Its requests reach only the servers at `urls`. */
 function machineOf(clock: TestClock, fileSystem: MemoryFileSystem, urls: readonly string[]) {
@@ -87,4 +89,48 @@ test("an export and a backup have the samples that were not flushed, or fail [sl
   assert.match(await run([], ...backUp), /^1 .*the backup lacks samples that only the ingesters/s);
   assert.match(await run([server.url], ...backUp), /^0 .*ok: 2 blocks, of which 1 was copied/s);
   assert.match(await run([], "export", TENANT, "/d"), /^0 .*: 2 samples/s);
+});
+
+test("an export fails while the bucket lacks blocks that it had, also after a stop [slow]", async () => {
+  const site = newSite();
+  const [first, second] = [site.newBucket(), site.newBucket()];
+  const before = await site.start(first);
+  await before.upload();
+  await before.stop();
+  for (const ulid of await before.localBlocks())
+    await before.disk.removeDirectory(`${defaultConfig().tsdb.dir}/${TENANT}/${ulid}`);
+  await site.clock.advance(HOUR_MS);
+  const sinceMs = site.clock.nowMs();
+  const after = await site.start(second, { disk: before.disk });
+  await after.upload();
+  await after.upload("other");
+  const urls = [after.app.parts.http?.url ?? ""];
+  const run = async (tenant = TENANT, minTimeMs = -Infinity): Promise<string> => {
+    const files = new MemoryFileSystem();
+    const { machine, lines } = machineOf(site.clock, files, urls);
+    const job = {
+      bucket: second,
+      whole: second,
+      tenant,
+      matchers: [],
+      range: { minTimeMs, maxTimeMs: Infinity },
+      onlyExpired: false,
+      flush: await flushOf({}, machine),
+      directory: "/out",
+      scratch: { files, newPath: () => "/out/tmp", collectGarbage: () => undefined },
+    };
+    return `${await during(site.clock, exportTenant(job, machine))} ${lines.join("\n")}`;
+  };
+  assert.match((await after.read()).warning, MISSING);
+  assert.match(await run(), /^1 .*lacks blocks that it had.*: 1 samples/s);
+  assert.match(await run(TENANT, sinceMs), /^0 /);
+  assert.match(await run("other"), /^0 /);
+  await after.stop();
+  assert.match(await run(), /^1 .*lacks blocks that it had/s);
+  await site.clock.advance(1000);
+  await adopt(second, {});
+  assert.match(await run(), /^0 /);
+  const again = await site.start(second, { disk: before.disk });
+  await again.upload();
+  assert.match(await run(), /^0 .*: 2 samples/s);
 });

@@ -90,7 +90,7 @@ async function flushThrough(
     : `its ingesters use another bucket than ${bucket.name}`;
 }
 
-async function recordsOf(bucket: Bucket): Promise<DiskRecord[]> {
+export async function recordsOf(bucket: Bucket): Promise<DiskRecord[]> {
   const { signal } = new AbortController();
   return [...(await readRecords(bucket, new Map(), () => true, signal)).values()];
 }

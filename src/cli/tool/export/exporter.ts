@@ -18,12 +18,14 @@ import type { Bucket } from "../../../objstore/bucket.ts";
 import { finestBlocks, planBlocks, RAW } from "../../../querier/sources/blocks/plan-blocks.ts";
 import { ADOPT, readAdoption } from "../../../replication/adoption.ts";
 import { readCopyRecord } from "../../../replication/copy-record.ts";
+import { missingText } from "../../../replication/coverage.ts";
 import { readJson } from "../../../replication/disk-record.ts";
+import { mayHoldTenant } from "../../../replication/tenant-filter.ts";
 import { CHUNKS_DIRECTORY, META_FILE } from "../../../tsdb/block/block-files.ts";
 import { formatBlockMeta } from "../../../tsdb/block/format-block-meta.ts";
 import { formatNumberOf } from "../../../ui/format.ts";
 import { CommandError, type CommandMachine, EXIT, type ExitCode } from "../../command.ts";
-import type { Flush } from "../bucket/flush.ts";
+import { type Flush, recordsOf } from "../bucket/flush.ts";
 import { readTenantBlocks, sizeOf } from "../bucket/tenant-blocks.ts";
 import { DaySplitter } from "../import/day-splitter.ts";
 import { type PartBlock, PartBlocks } from "../import/part-block.ts";
@@ -107,17 +109,10 @@ export async function exportTenant(job: ExportJob, machine: CommandMachine): Pro
     omissions.push(`${series.opaqueChunks} chunks that cannot be cut: ${series.firstOpaque}`);
   }
   if (splitter.misdated > 0) omissions.push(`${splitter.misdated} samples from before 1970`);
-  const { backup, kind } = (await readCopyRecord(job.whole)) ?? {};
-  if (backup && backup.complete_until_ms <= range.maxTimeMs && !(await readAdoption(job.whole))) {
-    const after = `samples after ${secondText(backup.complete_until_ms)}`;
-    // Whoever exports a backup itself wants no more than it has.
-    if (kind === "backup" || job.flush === undefined)
-      err(`warning: the bucket is from a backup, and may lack ${after}`);
-    else
-      omissions.push(
-        `what a restore has lost: the bucket may lack ${after}; ${ADOPT} accepts that`,
-      );
-  }
+  const loss = await lossOf(job);
+  // Whoever exports a backup itself wants no more than it has.
+  if (loss?.isBackup || (loss && job.flush === undefined)) err(`warning: ${loss.text}`);
+  else if (loss) omissions.push(`what was lost: ${loss.text}`);
   const others = (await scratch.files.list(directory)).filter(
     (name) => isUlid(name) && !output.ulids.has(name),
   );
@@ -137,6 +132,30 @@ export async function exportTenant(job: ExportJob, machine: CommandMachine): Pro
     `${directory}: ${output.samples} samples in ${formatNumberOf(output.ulids.size, "block", "blocks")}, from ${spanText(output)}`,
   );
   return omissions.length === 0 ? EXIT.ok : EXIT.refused;
+}
+
+/** Names the wanted samples that the bucket once had, unless an operator has given them up. */
+async function lossOf({
+  whole,
+  tenant,
+  range,
+}: ExportJob): Promise<{ text: string; isBackup?: boolean } | undefined> {
+  const adoption = await readAdoption(whole);
+  const { backup, kind } = (await readCopyRecord(whole)) ?? {};
+  if (backup && backup.complete_until_ms <= range.maxTimeMs && !adoption) {
+    const text = `the bucket is from a backup, and may lack samples after ${secondText(backup.complete_until_ms)}`;
+    return kind === "backup"
+      ? { text, isBackup: true }
+      : { text: `${text}; ${ADOPT} accepts that` };
+  }
+  for (const { content, modifiedMs } of await recordsOf(whole)) {
+    // A stopped ingester cannot take note of an adoption.
+    if (content?.missing === undefined || modifiedMs <= (adoption?.atMs ?? 0)) continue;
+    const { from_ms: fromMs, until_ms: untilMs, tenant_filter: filter } = content.missing;
+    if (range.minTimeMs < untilMs && range.maxTimeMs >= fromMs && mayHoldTenant(filter, tenant))
+      return { text: missingText({ fromMs, untilMs }) };
+  }
+  return undefined;
 }
 
 const CLAIM = z.object({
