@@ -441,3 +441,27 @@ test("a second backfill of a tenant waits for its turn", async () => {
   await Promise.all([rig.run(0, /Wrote 5/), rig.run(0, /Would write 5/, "--dry-run")]);
   assert.deepEqual(await rig.stored(), { a: "01234" });
 });
+
+test("a wait for the index or for a turn ends, and the same command resumes [slow]", async () => {
+  const rig = new Rig({ isSingleProcess: false });
+  let nowMs = 0;
+  rig.clock.monotonicMs = () => nowMs;
+  rig.onResponse = async () => {
+    nowMs += 10 * MINUTE_MS;
+    if (nowMs > 1000 * MINUTE_MS) throw new Error("the tool waits for ever");
+  };
+  await writeBucketIndex(rig.bucket, "t", await rig.index());
+  await rig.store([RULE, { record: "second", expr: "r" }]);
+  await rig.run(2, /Gave up after 1h.*compactor[^]*Run the same command to resume/);
+  await writeBucketIndex(rig.bucket, "t", await rig.index());
+
+  const [hasTurn, mayEnd] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+  rig.script = () => {
+    hasTurn.resolve();
+    return mayEnd.promise.then(() => pods("a"));
+  };
+  const resumed = rig.run(0, /Resuming[^]*Wrote 10/);
+  await hasTurn.promise;
+  await rig.run(2, /Gave up after 1h.*at a time/, "--dry-run").finally(mayEnd.resolve);
+  await resumed;
+});

@@ -48,6 +48,8 @@ const TIMEOUT_MS = 30 * 60_000;
 const RETRIES_MS = [1_000, 2_000, 4_000, 8_000, 16_000];
 const BUSY_MS = 1_000;
 const WAITING_MS = 5_000;
+/** By default, a compactor indexes a block within 20 minutes. */
+const WAIT_MAX_MS = 60 * 60_000;
 const NOTES_MAX = 100;
 
 class Refused extends Error {}
@@ -111,13 +113,14 @@ export class Backfill {
   async #finish(from: State): Promise<void> {
     const { err, clock, fileSystem } = this.#machine;
     const beganMs = clock.monotonicMs();
-    for (let state = from; ;) {
+    for (let state = from, sinceMs = beganMs; ;) {
       const step = await this.#step(state.cursor);
       if (step.state === "waiting") {
-        this.#note(`Pass ${step.cursor.pass + 1} waits for the compactor to index its input.`);
-        await this.#sleep(WAITING_MS);
+        const text = `Pass ${step.cursor.pass + 1} waits for the compactor to index its input.`;
+        await this.#wait(text, WAITING_MS, sinceMs);
         continue;
       }
+      sinceMs = clock.monotonicMs();
       for (const warning of step.warnings) this.#note(`warning: ${warning}`);
       state = {
         ...state,
@@ -162,6 +165,7 @@ export class Backfill {
     const text = JSON.stringify({ ...request, cursor });
     // A wrong address is reported at once.
     const retriesMs = cursor === undefined ? [] : [...RETRIES_MS];
+    const sinceMs = this.#machine.clock.monotonicMs();
     for (;;) {
       const answer = await http
         .request({ method: "POST", url, headers, text, accept: "*/*", timeoutMs: TIMEOUT_MS })
@@ -172,8 +176,7 @@ export class Backfill {
       const message = API_ERROR.safeParse(tryParseJson(body)).data?.error ?? body;
       const reason = status === 0 ? body : refusal({ status, body: message });
       if (status === 429) {
-        this.#note(`Waiting: ${reason}`);
-        await this.#sleep(BUSY_MS);
+        await this.#wait(`Waiting: ${reason}`, BUSY_MS, sinceMs);
         continue;
       }
       if (status >= 400 && status < 500) throw new Refused(`${reason}${hintFor(answer)}`);
@@ -215,6 +218,13 @@ export class Backfill {
     this.#machine.err(printable(text));
     if (this.#notes.size === NOTES_MAX)
       this.#machine.err("warning: further warnings are not shown, and results may be incomplete");
+  }
+
+  async #wait(text: string, delayMs: number, sinceMs: number): Promise<void> {
+    if (this.#machine.clock.monotonicMs() - sinceMs >= WAIT_MAX_MS)
+      throw new CommandError(`Gave up after ${formatDuration(WAIT_MAX_MS)}. ${printable(text)}`);
+    this.#note(text);
+    await this.#sleep(delayMs);
   }
 
   #sleep(delayMs: number): Promise<void> {
