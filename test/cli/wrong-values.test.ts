@@ -176,6 +176,10 @@ const CASES: readonly (readonly [line: string, outcome: RegExp])[] = [
   ["dev-cluster -log.level=debug", /^2: .*flags for the nodes go after --/],
   ["dev-cluster -- -server.http-listen-port=9009", /^2: .*use --port-offset$/],
   ["dev-cluster --all=1 --replication-factor=3", /warning: .*more than the ingesters \(1\)/],
+  ["tool import /rules --tenant=a --tenant=b", /^2: --tenant is given twice/],
+  ["tool export a /out --start=2d --start=1d", /^2: --start is given twice/],
+  ["tool bucket adopt --forget-disk=a --forget-disk=b", /^2: --forget-disk is given twice/],
+  [`tool block dump ${BLOCK} --min-time=1 --min-time=2`, /^2: --min-time is given twice/],
   ["dev-cluster --zones=4", /warning: --zones=4 is more than the ingesters/],
 ];
 

@@ -407,7 +407,13 @@ test("the command copies between directories and configuration files, and names 
   const update = `--to=${at("to.yaml")}`;
   assert.match(await run(update, "--add-blocks"), /^0 ok/);
   assert.match(await run(update), /^0 ok/);
+  const backUp = ["--backup", "--no-flush", `--to=${at("backup")}`];
+  const rules = `-ruler-storage.filesystem.dir=${at("rules")}`;
   for (const [words, expected] of [
+    [[...backUp, rules], /^1 2 blocks/],
+    [[...backUp, rules, "--no-ruler-storage"], /^0 ok/],
+    [[...backUp, "--no-ruler-storage"], /^2 .*--no-ruler-storage has an effect only/],
+    [[update, `--to=${at("second")}`], /^2 --to is given twice/],
     [[update, "--delete"], /^1 .*what --add-blocks has added/],
     [[update, `--from=${at("from")}`], /^2 .*filesystem.dir has no effect/],
     [[], /^2 .*needs --to or --from/],

@@ -91,6 +91,23 @@ test("a certificate that a server refuses fails the check", async () => {
   assert.match(out, /server.http_tls_config: the certificate file holds no PEM certificate/);
 });
 
+test("the certificates of buckets, caches and Alertmanagers are checked where they are used", async () => {
+  const s3 = "backend: s3, s3: {endpoint: s3, bucket_name: b, http: {tls_ca_path: ca}}";
+  const redis = "backend: redis, redis: {endpoint: 'r:1', tls_enabled: true, tls_ca_path: ca}";
+  for (const [text, setting, isEverywhere] of [
+    [`blocks_storage: {${s3}}`, "blocks_storage.s3.http", true],
+    [`ruler_storage: {${s3}}`, "ruler_storage.s3.http", false],
+    [`frontend: {results_cache: {${redis}}}`, "frontend.results_cache.redis", false],
+    ["ruler: {alertmanager_client: {tls_ca_path: ca}}", "ruler.alertmanager_client", false],
+  ] as const) {
+    const { code, out } = await check({ "m.yaml": text, ca: "" }, "m.yaml");
+    assert.equal(code, 1, out);
+    assert.ok(out.includes(`${setting}: the CA file holds no PEM certificate`), out);
+    const ingester = await check({ "m.yaml": text }, "m.yaml", "-target=ingester");
+    assert.equal(ingester.out.includes(`${setting}: ca: `), isEverywhere, ingester.out);
+  }
+});
+
 test("it names the listen address that an earlier release's data directory needs", async () => {
   const files = { "/data/wal/~wal-id": "a" };
   const { code, out } = await check(files, "-data-dir=/data");

@@ -82,16 +82,19 @@ function parseBlockArguments(
   verb: string,
   argv: readonly string[],
 ): BlockArguments & { directory: string } {
-  const { values, positionals } = parseFlags({
-    args: [...argv],
-    allowPositionals: true,
-    options: {
-      top: { type: "string" },
-      match: { type: "string", multiple: true },
-      "min-time": { type: "string" },
-      "max-time": { type: "string" },
+  const { values, positionals } = parseFlags(
+    {
+      args: [...argv],
+      allowPositionals: true,
+      options: {
+        top: { type: "string" },
+        match: { type: "string", multiple: true },
+        "min-time": { type: "string" },
+        "max-time": { type: "string" },
+      },
     },
-  });
+    ["min-time", "max-time"],
+  );
   const [directory, target] = positionals;
   if (directory === undefined || positionals.length > 2) {
     throw new CommandError(`name the directory of one block: the one that has its ${META_FILE}`);

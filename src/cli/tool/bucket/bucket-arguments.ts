@@ -37,6 +37,8 @@ const FLAGS: Readonly<Record<string, ParseArgsOptionsConfig>> = {
   adopt: { from: text, "forget-disk": text, "dry-run": flag },
 };
 
+const SUBJECTS = ["from", "to", "as", "series-deletion", "forget-disk", "start", "end"];
+
 function takesValue(flag: string): boolean {
   const name = flag.replace(/^-+/, "");
   const known = configFlags.get(name);
@@ -56,11 +58,14 @@ export function parseWithServerFlags<Options extends ParseArgsOptionsConfig>(
     return name.includes(".") || configFlags.has(name);
   };
   const serverWords = argv.filter(isServers);
-  const { values, positionals } = parseFlags({
-    args: argv.filter((word) => !isServers(word)),
-    allowPositionals: true,
-    options,
-  });
+  const { values, positionals } = parseFlags(
+    {
+      args: argv.filter((word) => !isServers(word)),
+      allowPositionals: true,
+      options,
+    },
+    SUBJECTS,
+  );
   const apart = argv.find(
     (word, at) =>
       isServers(word) && !word.includes("=") && takesValue(word) && at + 1 < argv.length,

@@ -71,6 +71,7 @@ For copy (the destination must be empty, or an earlier copy of the source that n
   --add-blocks         only add the blocks that the destination lacks, also those set aside, without marks; it may be in use
 
 For copy --backup:
+  --no-ruler-storage   do without the rule groups of a separate ruler_storage, which needs a backup of its own
 ${FLUSH_HELP}
 
 Exit status: 0 done, or nothing is wrong; 1 something is wrong, or was refused; 2 the command could not be run.`;

@@ -4,6 +4,7 @@ import { checkDiskListenAddress, memberAddressRefusal } from "../../../app/liste
 import { pushAll } from "../../../base/arrays.ts";
 import { errorMessage, OpError } from "../../../base/errors.ts";
 import { decodeText, NAMED_FILE_BYTES_MAX } from "../../../base/file-text.ts";
+import { ruleBucketOptions, type Storage } from "../../../bucket/open-bucket.ts";
 import type { Classified } from "../../../config/classify.ts";
 import type { Config } from "../../../config/config.ts";
 import { type Loaded, loadConfig } from "../../../config/load.ts";
@@ -23,8 +24,7 @@ as honoured, not applicable or refused. FILE is short for -config.file=FILE.
   muninn tool config check -runtime-config.file=overrides.yaml
 
 The files that FILE names must be on this machine. To check on another, override their paths with flags, such as
--runtime-config.file=COPY, or -runtime-config.file= for none. Buckets, caches and other members are not contacted,
-and the certificates for buckets and caches are not read.
+-runtime-config.file=COPY, or -runtime-config.file= for none. Buckets, caches and other members are not contacted.
 
 Exit status: 0 valid; 1 not valid; 2 wrong usage.`;
 
@@ -107,10 +107,12 @@ async function checkCredentials(
 }
 
 async function checkCertificates(
-  { server: { httpTls, rpcTls }, ingesterClient: client }: Config,
+  config: Config,
   read: ReadNamed,
   findings: Findings,
 ): Promise<void> {
+  const { httpTls, rpcTls } = config.server;
+  const client = config.ingesterClient;
   const ofClient = [client.tlsCertFile, client.tlsKeyFile, client.tlsCaFile];
   const ofServer = ({ certFile, keyFile, clientCaFile }: typeof rpcTls): string[] =>
     certFile === "" ? [] : [certFile, keyFile, clientCaFile];
@@ -118,6 +120,9 @@ async function checkCertificates(
     ["server.http_tls_config", ofServer(httpTls)],
     ["server.rpc_tls_config", ofServer(rpcTls)],
     ["ingester_client", client.tlsEnabled ? ofClient : []],
+    ...clientsOf(config).map(
+      ([setting, tls]) => [setting, [tls.tlsCertPath, tls.tlsKeyPath, tls.tlsCaPath]] as const,
+    ),
   ] as const) {
     const given = paths.filter((path) => path !== "");
     const files = await read(setting, given);
@@ -129,6 +134,41 @@ async function checkCertificates(
       findings.errors.push(`${setting}: ${errorMessage(error)}`);
     }
   }
+}
+
+type Client = readonly [
+  setting: string,
+  Record<"tlsCertPath" | "tlsKeyPath" | "tlsCaPath", string>,
+];
+
+/** Roles often share a configuration, but only those that use a client have its files. */
+function clientsOf(config: Config): Client[] {
+  const runs = (...roles: Config["target"]): boolean =>
+    config.target.some((one) => one === "all" || roles.includes(one));
+  const clients: Client[] = [];
+  const addBucket = (storage: Storage): void => {
+    const { backend, section = "blocks_storage" } = storage;
+    if (backend !== "filesystem")
+      clients.push([`${section}.${backend}.http`, storage[backend].http]);
+  };
+  const addCache = (setting: string, cache: Config["storeGateway"]["indexCache"]): void => {
+    const { backend } = cache;
+    if ((backend === "redis" || backend === "memcached") && cache[backend].tlsEnabled)
+      clients.push([`${setting}.${backend}`, cache[backend]]);
+  };
+  if (runs("ingester", "querier", "store-gateway", "compactor", "ruler", "sidecar"))
+    addBucket(config.storage);
+  if (runs("query-frontend")) addCache("frontend.results_cache", config.queryFrontend.resultsCache);
+  if (runs("store-gateway")) {
+    addCache("blocks_storage.bucket_store.index_cache", config.storeGateway.indexCache);
+    addCache("blocks_storage.bucket_store.chunks_cache", config.storeGateway.chunksCache);
+  }
+  if (runs("ruler")) {
+    const [rules, client] = [ruleBucketOptions(config), config.ruler.alertmanagerClient];
+    if (rules.section !== undefined) addBucket(rules);
+    if (client.tlsEnabled) clients.push(["ruler.alertmanager_client", client]);
+  }
+  return clients;
 }
 
 async function checkMemberPorts(

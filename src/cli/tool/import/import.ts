@@ -60,6 +60,8 @@ const FLAGS = {
   "work-dir": { type: "string" },
 } as const;
 
+const SUBJECTS = ["tenant", "url", "source-tenant", "prometheus-config", "start", "end"];
+
 interface TestOptions {
   readonly partBytesMax?: number;
   readonly collectGarbage?: () => void;
@@ -70,11 +72,14 @@ export async function importTool(
   machine: CommandMachine,
   { partBytesMax, collectGarbage = frugalCollector() }: TestOptions = {},
 ): Promise<ExitCode> {
-  const { values, positionals } = parseFlags({
-    args: [...argv],
-    options: FLAGS,
-    allowPositionals: true,
-  });
+  const { values, positionals } = parseFlags(
+    {
+      args: [...argv],
+      options: FLAGS,
+      allowPositionals: true,
+    },
+    SUBJECTS,
+  );
   if (positionals.length === 0) {
     throw new CommandError(`name the directory or URL to import\n\n${IMPORT_HELP}`);
   }

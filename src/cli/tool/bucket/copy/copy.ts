@@ -23,6 +23,7 @@ const FLAGS = {
   from: { type: "string" },
   to: { type: "string" },
   backup: { type: "boolean", default: false },
+  "no-ruler-storage": { type: "boolean", default: false },
   delete: { type: "boolean", default: false },
   "add-blocks": { type: "boolean", default: false },
 } as const;
@@ -61,7 +62,12 @@ export async function copy(argv: readonly string[], machine: CommandMachine): Pr
       "the source and the destination are the same, or one is inside the other",
     );
   const rules = ruleBucketOptions(source);
-  if (!addsBlocks && !placeOf({ storage: rules }).startsWith(left))
+  const lacksRules = !addsBlocks && !placeOf({ storage: rules }).startsWith(left);
+  if (values["no-ruler-storage"] && !(values.backup && lacksRules))
+    throw new CommandError(
+      "--no-ruler-storage has an effect only on a backup with a separate ruler_storage",
+    );
+  if (lacksRules && !values.backup)
     machine.err("warning: ruler_storage is elsewhere, and needs a copy of its own");
 
   const run = async (buckets: Buckets): Promise<ExitCode> => {
@@ -71,7 +77,13 @@ export async function copy(argv: readonly string[], machine: CommandMachine): Pr
       const nowMs = machine.clock.nowMs();
       const options = { isBackup: values.backup, deletesAll: values.delete, nowMs, flush };
       if (addsBlocks) await addBlocks(buckets, copier, tenants);
-      return report(copier, addsBlocks ? [] : await copyAll(buckets, copier, options), machine);
+      const notes = addsBlocks ? [] : await copyAll(buckets, copier, options);
+      if (lacksRules && values.backup && !values["no-ruler-storage"]) {
+        copier.problems.push(
+          "the backup lacks the rule groups, because ruler_storage is elsewhere. Back that up with a --from that names it, and pass --no-ruler-storage here",
+        );
+      }
+      return report(copier, notes, machine);
     } catch (error) {
       if (!(error instanceof Refusal)) throw error;
       machine.err(`${error.message}. Nothing was changed.`);
