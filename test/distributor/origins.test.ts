@@ -45,6 +45,30 @@ for (const [title, history] of [
   });
 }
 
+test("a dropped label that changes its value between two scrapes loses no sample", async () => {
+  for (const values of ["abcdef", "aabbaabb"]) {
+    for (const isMarkerFirst of [false, true]) {
+      const { distributor, setLimits, clock, metric } = newFixture();
+      setLimits({ dropLabels: ["state"] });
+      const startMs = clock.nowMs() - 1000_000;
+      let markers = 0;
+      for (const [at, state] of [...values].entries()) {
+        const row = (one: string, value: number | typeof STALE_HISTOGRAM) => ({
+          labels: { __name__: "m", state: one },
+          samples: [[startMs + 15_000 * at, value] as const],
+        });
+        const before = values[at - 1] ?? state;
+        const rows = [row(state, at), ...(before === state ? [] : [row(before, STALE_HISTOGRAM)])];
+        markers += rows.length - 1;
+        const body = bodyV1(...(isMarkerFirst ? rows.toReversed() : rows));
+        const { status, message } = await distributor.push("t", body);
+        assert.equal(status, 200, `${values}, scrape ${at}: ${message}`);
+      }
+      assert.equal(await metric("muninn_distributor_relabel_dropped_samples_total"), markers);
+    }
+  }
+});
+
 test("the table keeps active series, forgets idle ones and has a limit", () => {
   const random = new SeededRandom(1);
   const ids = Array.from({ length: 2000 }, () => [

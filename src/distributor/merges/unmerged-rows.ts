@@ -32,18 +32,20 @@ export async function unmergedRows(
   { origins, rules }: MergeCheck,
   owner: OriginJudge,
 ): Promise<UnmergedRows> {
-  const checked: number[] = [];
+  const relabelled: number[] = [];
   for (let at = 0; at < (rows?.length ?? batch.seriesCount); at++) {
     const row = rows?.[at] ?? at;
-    if (origins[row] !== 0) checked.push(row);
+    if (origins[row] !== 0) relabelled.push(row);
   }
+  const { checked, replaced } = withMarkersFirst(batch, relabelled, origins);
   const [refused, skipped] = [[], []] as [number[], number[]];
   for (let from = 0; from < checked.length; from += CLAIMS_MAX) {
     const part = checked.slice(from, from + CLAIMS_MAX);
     const verdicts = await owner.judge(batch.tenant, claimsOf(batch, part, origins));
     for (let at = 0; at < part.length; at++) {
-      if (verdicts[at] === STORE) continue;
-      (verdicts[at] === REFUSE ? refused : skipped).push(part[at] as number);
+      const row = part[at] as number;
+      if (verdicts[at] === STORE && !replaced?.has(row)) continue;
+      (verdicts[at] === REFUSE ? refused : skipped).push(row);
     }
   }
   if (refused.length + skipped.length === 0) return { kept: rows, rejected: [], skippedMarkers: 0 };
@@ -53,6 +55,39 @@ export async function unmergedRows(
     rejected: refused.length === 0 ? [] : [rejectionOf(batch, refused, rules)],
     skippedMarkers: samplesOf(batch, skipped).length,
   };
+}
+
+/**
+ * When a dropped label changes its value, one scrape has the new origin's sample and the former one's stale marker. The marker is
+ * claimed first, so that it frees the series, and is `replaced` by the sample.
+ */
+function withMarkersFirst(
+  { ids, tokens, values, sampleOffsets, timestampsMs }: WriteBatch,
+  rows: readonly number[],
+  origins: Uint32Array,
+): { readonly checked: readonly number[]; readonly replaced?: ReadonlySet<number> } {
+  if (!values.includes(NaN)) return { checked: rows };
+  const bits = new BigInt64Array(values.buffer, values.byteOffset, values.length);
+  const firstOf = (row: number): number => sampleOffsets[row] as number;
+  const isStale = (row: number): boolean =>
+    Number.isNaN(values[firstOf(row)]) && bits[firstOf(row)] === STALE_BITS;
+  const keyOf = (row: number): string =>
+    `${ids.subarray(16 * row, 16 * row + 16).join()} ${timestampsMs[firstOf(row)]}`;
+  const markers = rows.filter((row) => isStale(row) && firstOf(row + 1) === firstOf(row) + 1);
+  const ended = new Set(markers.map((row) => tokens[row]));
+  const byKey = Map.groupBy(markers, keyOf);
+  const checked = new Set<number>();
+  const replaced = new Set<number>();
+  for (const row of rows) {
+    const hasSample = firstOf(row + 1) > firstOf(row) && !isStale(row);
+    for (const marker of (hasSample && ended.has(tokens[row]) && byKey.get(keyOf(row))) || []) {
+      if (origins[marker] === origins[row]) continue;
+      checked.add(marker);
+      replaced.add(marker);
+    }
+    checked.add(row);
+  }
+  return { checked: [...checked], replaced };
 }
 
 function claimsOf(batch: WriteBatch, rows: readonly number[], origins: Uint32Array): Float64Array {
