@@ -83,3 +83,10 @@ test("connections are counted", async () => {
   await settle();
   assert.match(await registry.metrics(), /cortex_tcp_connections\{protocol="http"\} 0\n/);
 });
+
+test("the URL is still known after the shutdown, when the ingester writes it into its last disk record", async () => {
+  const { server } = newHttpFixture();
+  const { port } = await server.listen();
+  await server.shutdown();
+  assert.equal(new URL(server.url).port, String(port));
+});
