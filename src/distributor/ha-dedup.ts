@@ -104,7 +104,9 @@ export class HaDedup {
       const isLive = this.#clock.nowMs() - (push.report.latestTimeMs ?? 0) < BACKLOG_MS;
       // A replica that appears after the silence is a successor. One that has been around may just scrape at other moments.
       const mayBePartner = isLive && tracker.mayKnow(push.tenant, pair);
-      if (!(mayBePartner && (await isBetweenScrapes(batch, rows, overdueMs, writers))))
+      const hasFailedOver = tracker.electionOf(push.tenant, pair.cluster).changeMs > -Infinity;
+      const silence = { overdueMs, hasFailedOver };
+      if (!(mayBePartner && (await isBetweenScrapes(batch, rows, silence, writers))))
         tracker.decide(push.tenant, pair, limits);
     }
     const { senders, fates } = elect(tracker, push, ha);

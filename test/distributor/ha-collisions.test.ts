@@ -74,7 +74,7 @@ for (let seed = 1; seed <= 8; seed++) {
       const edgesMs = [startMs, ...timesMs, startMs + SCRAPES * intervalMs];
       const spacingsMs = edgesMs.slice(1).map((ms, at) => ms - (edgesMs[at] ?? 0));
       const text = `${name} every ${intervalMs} ms has spacings of ${spacingsMs.join(" ")}`;
-      // A series with fewer than three samples is silent after 90 s.
+      // A series with fewer than three samples has no known interval, so it may pause for longer.
       const silentMs = (at: number) => (at < 3 ? 90_000 : Math.max(30_000, 1.5 * intervalMs));
       assert.ok(
         spacingsMs.every((ms, at) => ms <= silentMs(at) + intervalMs),

@@ -188,10 +188,13 @@ test("a failover in a backlog skips nothing if the replicas send to different di
 test("a healthy pair that scrapes seldom stores at most one sample more [slow]", async () => {
   for (const [interval, offset] of [
     [60, 30],
+    [80, 31],
     [80, 40],
+    [100, 35],
     [100, 65],
     [120, 25],
     [120, 30],
+    [120, 45],
     [120, 60],
     [120, 100],
   ] as const) {

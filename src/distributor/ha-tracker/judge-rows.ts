@@ -77,7 +77,7 @@ export async function judgeRows(request: HaRows, source: WritersSource): Promise
 export async function isBetweenScrapes(
   batch: WriteBatch,
   rows: Uint32Array,
-  overdueMs: number,
+  { overdueMs, hasFailedOver }: { readonly overdueMs: number; readonly hasFailedOver: boolean },
   source: WritersSource,
 ): Promise<boolean> {
   const writers = await source.ofOne(lookupOf(batch, rows, () => Infinity));
@@ -85,7 +85,8 @@ export async function isBetweenScrapes(
   const timesOf = rowTimes(batch);
   let isBetween = false;
   for (const [at, row] of rows.entries()) {
-    const dueMs = SILENT_SPACINGS * intervalMs(writers, at, 0);
+    // After a failover, a single spacing may only be the distance between the two replicas' scrapes.
+    const dueMs = SILENT_SPACINGS * intervalMs(writers, at, hasFailedOver ? undefined : 0);
     const silentMs = timesOf(row).lastMs - writers.timeMs(at);
     if (dueMs === 0 || silentMs <= 0) continue;
     if (silentMs >= Math.max(dueMs, overdueMs)) return false;

@@ -35,8 +35,8 @@ export interface RowTimes {
   lastMs: number;
 }
 
-/** Stands in for a spacing that is not known: Prometheus' default scrape interval. */
-const SPACING_DEFAULT_MS = 60_000;
+/** Stands in for a spacing that is not known: the longest usual scrape interval. Waiting loses nothing, since rows are kept. */
+const SPACING_DEFAULT_MS = 120_000;
 /** A longer spacing is taken for a gap. */
 const SPACING_MAX_MS = 300_000;
 /** A series is silent after this many spacings, which allows for a late push. */
