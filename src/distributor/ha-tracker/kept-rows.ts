@@ -4,7 +4,7 @@ import type { Writers, WritersSource } from "../../rpc/writers.ts";
 import { mergesOf, type WriteBatch } from "../../write/batch.ts";
 import { idsOf, selectBytes, subset } from "../../write/rows.ts";
 import { LOOKUP_ROWS_MAX, lookupOf, rowTimes } from "./judge-rows.ts";
-import { intervalMs, silenceMs } from "./row-fates.ts";
+import { intervalMs, SILENT_SPACINGS, silenceMs } from "./row-fates.ts";
 
 export interface Check {
   /** Of the standby. */
@@ -47,8 +47,11 @@ function keptFate(timeMs: number, check: Check, writers: Writers, at: number): K
     return writers.hasHole(at) || writers.writer(at) === check.hash ? "missed" : "covered";
   const silentAfterMs = silenceMs(check.failoverTimeoutMs, writers, at);
   if (check.reachedMs - storedMs >= silentAfterMs) return "missed";
+  const silentMs = check.ageMs + timeMs - storedMs;
+  // A distributor that stops cannot wait for the takeover of a series that has missed a scrape.
+  if (check.isLast && silentMs >= SILENT_SPACINGS * intervalMs(writers, at)) return "missed";
   // By then the standby's next pushes have taken the series over, unless it has stopped too.
-  if (!check.isLast && check.ageMs + timeMs - storedMs < 2 * silentAfterMs) return "open";
+  if (!check.isLast && silentMs < 2 * silentAfterMs) return "open";
   // Within an interval, the other replica's last sample stands for the same scrape.
   return timeMs - storedMs >= intervalMs(writers, at) ? "missed" : "covered";
 }
