@@ -136,6 +136,15 @@ test("a move and a backup take what they need, and a second run writes nothing",
   }
 });
 
+test("a backup has a tenant whose first block comes from its own flush", async () => {
+  const [from, to] = [await source(), new MemoryBucket(new SystemClock())];
+  const flush = async (): Promise<undefined> => void (await putBlock(from, C, [], "new"));
+  const buckets = { from, to };
+  const options = { isBackup: true, deletesAll: false, nowMs: 5 * HOUR_MS, flush };
+  await copyBucket(buckets, new Copier(buckets, () => undefined), options);
+  assert.deepEqual(await contents(to, "new/"), await contents(from, "new/"));
+});
+
 test("a compaction before any request loses nothing, and no mark comes without its replacement", async () => {
   for (const deletes of [false, true]) {
     for (let step = 0, isReached = true; isReached; step++) {

@@ -47,8 +47,7 @@ export async function copyBucket(
   options: CopyOptions,
 ): Promise<Pruned & { readonly record: CopyRecord }> {
   const { from, to } = buckets;
-  const names = await topLevel(from);
-  if (names.length === 0) throw new Refusal(`${from.name} is empty`);
+  if ((await topLevel(from)).length === 0) throw new Refusal(`${from.name} is empty`);
   const earlier = await readCopyRecord(to);
   const record = {
     ...(await recordOf(from, options)),
@@ -74,6 +73,8 @@ export async function copyBucket(
   const isWantedNow = (key: string): boolean =>
     isWanted(key) && key !== ID_KEY && !key.startsWith(RECORDS_PREFIX);
 
+  // The flush, or an upload that the records above count, may have made a tenant's folder.
+  const names = await topLevel(from);
   const pruner = new Pruner(buckets, copier.problems, {
     deletesAll: options.deletesAll,
     keepsBlocks: record.has_added_blocks === true,
