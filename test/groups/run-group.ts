@@ -15,10 +15,12 @@ const ROOT = join(import.meta.dirname, "..");
 
 /** Folders of `test/`. All others are in "rest". Groups start in alphabetical order, so a long one must not come late. */
 const GROUPS = {
-  app: ["app", "bucket", "cli", "config", "status"],
+  app: ["app", "bucket", "config", "status"],
   blocks: ["blocks", "compactor", "lifecycle", "objstore", "store-gateway"],
   // Needs Chromium, so `npm run test:e2e` runs these files.
   browser: ["ui-browser"],
+  // Tools force collections and shrink the young generation, which slows whatever shares their heap.
+  cli: ["cli"],
   ingest: ["distributor", "exemplars-metadata", "ingester", "kernel", "tsdb", "wire", "write"],
   query: ["api", "cache", "promql", "querier", "query", "query-frontend", "storage"],
   ruler: ["ruler"],

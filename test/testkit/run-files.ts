@@ -42,8 +42,10 @@ export async function runFiles(
   writeFileSync(table, "");
   process.env[TIMES_VARIABLE] = table;
   const stream = run(options);
-  stream.on("test:fail", () => {
+  stream.on("test:fail", ({ name, details: { error } }) => {
     process.exitCode = 1;
+    // The reporter gives the reasons only at the end, which may be half an hour away.
+    console.error(`failed: ${name}:`, error.cause ?? error.message);
   });
   const report = stream.compose(spec);
   report.pipe(process.stdout);

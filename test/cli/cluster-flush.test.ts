@@ -8,10 +8,18 @@ import { tool } from "../../src/cli/tool/tool.ts";
 import { defaultConfig } from "../../src/config/defaults.ts";
 import { adopt } from "../../src/replication/adoption.ts";
 import type { HttpRequest } from "../../src/sys/http-client.ts";
+import { during, newApp, push } from "../app/app-fixture.ts";
+import {
+  addressOf,
+  blocksOf,
+  copy,
+  HOUR_MS,
+  MISSING,
+  newSite,
+  TENANT,
+} from "../app/bucket-fixture.ts";
 import { MemoryFileSystem } from "../testkit/memory-file-system.ts";
 import type { TestClock } from "../testkit/test-clock.ts";
-import { during, newApp, push } from "./app-fixture.ts";
-import { addressOf, blocksOf, copy, HOUR_MS, MISSING, newSite, TENANT } from "./bucket-fixture.ts";
 
 /** Its requests reach only the servers at `urls`. */
 function machineOf(clock: TestClock, fileSystem: MemoryFileSystem, urls: readonly string[]) {
