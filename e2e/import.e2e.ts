@@ -25,10 +25,11 @@ const HOUR_MS = HOUR_S * 1000;
 const UPLOADS = "-compactor.block-upload-enabled=true";
 
 async function runImport(...words: readonly string[]): Promise<{ code: unknown; output: string }> {
+  const tenant = words.some((word) => word.startsWith("--tenant=")) ? [] : [`--tenant=${TENANT}`];
   const program = new Program({
     name: "import",
     command: process.execPath,
-    arguments: [LAUNCHER, "tool", "import", `--tenant=${TENANT}`, ...words],
+    arguments: [LAUNCHER, "tool", "import", ...tenant, ...words],
   });
   return { code: (await program.exited).code, output: program.output };
 }

@@ -156,7 +156,7 @@ test("credentials are added and revoked while it runs; a broken file costs no pu
   assert.match(await push(bearer("writer")), /^401 /);
   assert.match(await push(basic("person", "pass:wörd")), /^401 /);
 
-  for (const text of ["", "credentials: [", undefined]) {
+  for (const text of ["", undefined, "credentials: ["]) {
     if (text === undefined) await fileSystem.remove(FILE);
     else await fileSystem.writeFileAtomic(FILE, Buffer.from(text));
     await clock.advance(RELOAD_MS);

@@ -154,7 +154,8 @@ export class Rig {
       err: print,
     };
     const options = { partBytesMax: this.partBytesMax, collectGarbage: () => undefined };
-    const all = ["--tenant=t", "--work-dir=work", ...words];
+    const tenant = words.some((word) => word.startsWith("--tenant=")) ? [] : ["--tenant=t"];
+    const all = [...tenant, "--work-dir=work", ...words];
     const code = await importTool(all, machine, options).catch((error: unknown) => {
       if (!(error instanceof CommandError)) throw error;
       print(error.message);
