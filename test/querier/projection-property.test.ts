@@ -197,7 +197,7 @@ function lines(all: [pairs: string, times: number[]][], request: SelectRequest):
 
 function expected({ blocks, replicas }: Scenario, request: SelectRequest): string[] {
   const stored = blocks.flatMap(({ series, external }) =>
-    series.map((one) => ({ ...one, labels: { ...one.labels, ...external } })),
+    series.map((one) => ({ ...one, labels: { ...external, ...one.labels } })),
   );
   const { index, count } = request.shard ?? { index: 0, count: 1 };
   const inShard = [...stored, ...replicas.flat()].filter(

@@ -99,6 +99,7 @@ class DeletionRun {
   readonly #kept = new Acknowledged();
   /** "SERIES TIME" */
   readonly #deleted = new Set<string>();
+  #upload: Promise<void> | undefined;
   #hasEnded = false;
   #isOver = false;
 
@@ -126,11 +127,7 @@ class DeletionRun {
     }
     for (const { process } of cluster.ingesters.toReversed().slice(0, this.#plan.flushed))
       await process?.ingester?.flush();
-    // A tenant's first upload reads the list and applies the request, which later ones do not.
-    if (this.#plan.hazard === "upload-during-call") {
-      const { shipping } = cluster.ingesters[0]!.process!.ingester!.localData;
-      await shipping!.confirmDeletions(TENANT, [], new AbortController().signal);
-    }
+    if (this.#plan.hazard === "upload-during-call") await this.#startSlowUpload();
     const hazard = this.#hazard();
     const selectors = [`{job="${JOB}"}`];
     const request = { id: ID, selectors, minTimeMs, maxTimeMs, requestedAtMs: clock.nowMs() };
@@ -189,27 +186,8 @@ class DeletionRun {
         cluster.rpc.beforeConfirmation = undefined;
         return;
       }
-      case "upload-during-call": {
-        // The upload has read the block before the call adds its tombstones, and writes meta.json seconds later.
-        const uploading = Promise.withResolvers<void>();
-        const { bucket } = first.process!;
-        const put = bucket.put.bind(bucket);
-        bucket.put = async (key, ...rest) => {
-          if (key.endsWith("/meta.json") && !isDone()) {
-            uploading.resolve();
-            await cluster.sleep(10_000);
-          }
-          return await put(key, ...rest);
-        };
-        let flushed: Promise<void> | undefined;
-        cluster.rpc.beforeConfirmation = async ({ id }) => {
-          if (id !== first.name) return;
-          flushed ??= first.process!.ingester!.flush();
-          await Promise.race([uploading.promise, flushed]);
-        };
-        await this.#until("the request did not end", isDone);
-        return await flushed;
-      }
+      case "upload-during-call":
+        return await this.#upload;
       case "restored-disk": {
         const snapshot = this.#snapshotOf(first);
         await this.#until("the request did not end", isDone);
@@ -231,6 +209,28 @@ class DeletionRun {
         return await this.#startOnce(first);
       }
     }
+  }
+
+  /** The upload reads the list and the block before the request is made, and writes meta.json seconds after the compactor's call. */
+  async #startSlowUpload(): Promise<void> {
+    const { cluster } = this;
+    const { name, process } = cluster.ingesters[0]!;
+    const [uploading, called] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+    const { bucket, ingester } = process!;
+    const put = bucket.put.bind(bucket);
+    bucket.put = async (key, ...rest) => {
+      if (key.endsWith("/meta.json") && !this.#hasEnded) {
+        uploading.resolve();
+        await Promise.race([called.promise, cluster.sleep(END_MS_MAX)]);
+        await cluster.sleep(10_000);
+      }
+      return await put(key, ...rest);
+    };
+    cluster.rpc.beforeConfirmation = ({ id }) => {
+      if (id === name) called.resolve();
+    };
+    this.#upload = ingester!.flush();
+    await Promise.race([uploading.promise, this.#upload]);
   }
 
   /** A disk in memory has no modification times, so the copy gets that of now. */

@@ -39,7 +39,10 @@ export class Operator {
       case "copy-disk": {
         const original = this.#pick(operation.which);
         await this.#up(original);
-        return await this.#up(cluster.add("ingester", original.zone, original.disk.copy()));
+        const { starts } = original;
+        await this.#up(cluster.add("ingester", original.zone, original.disk.copy()));
+        cluster.hasRestoredCopy ||= original.state !== "up" || original.starts !== starts;
+        return;
       }
       case "replication-factor":
         cluster.settings.replicationFactor = operation.to;

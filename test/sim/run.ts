@@ -346,7 +346,8 @@ class Simulation {
     this.#faults.push(...convergenceFaults(this.#cluster));
     const isRepaired = this.#plan.repairs === true && (await this.#untilSafe());
     // A loss warns until it is repaired, and for good if samples may be gone.
-    const mayWarn = losesDisk(this.#plan) && (!isRepaired || mayLoseAllCopies(this.#plan));
+    const mayBeGone = mayLoseAllCopies(this.#plan) || this.#cluster.hasRestoredCopy;
+    const mayWarn = losesDisk(this.#plan) && (!isRepaired || mayBeGone);
     const last = await clock.during(this.#lastQuery("the last query", mayWarn));
     const held = await clock.during(this.#union(last));
     if (isRepaired) {

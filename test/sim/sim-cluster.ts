@@ -56,6 +56,8 @@ export class SimCluster {
   readonly bucketAccess = new SimBucket(this.bucket, this.clock);
   /** Starts that took too long while the bucket failed. */
   readonly lateStarts: string[] = [];
+  /** A copied disk started while its original was down, which is a restore from a snapshot. */
+  hasRestoredCopy = false;
   readonly settings: Settings;
   readonly nodes: SimNode[] = [];
   readonly notifications: SimMachine["notifications"] = [];
