@@ -10,8 +10,8 @@ import { parseWords, refuse, runFiles } from "../test/testkit/run-files.ts";
 import { ALL_FILES, changedSince, select } from "./areas.ts";
 import { halves, inOrder } from "./schedule.ts";
 
-/** A file waits for heartbeats and timeouts for over half of its time. */
-const FILES_PER_CORE = 2;
+/** Files wait for much of their time. But their servers use CPU meanwhile, so more files at once would make the run longer. */
+const FILES_PER_CORE = 1.5;
 const TIMES = "e2e/times.tsv";
 const USAGE =
   "npm run test:e2e -- [--since COMMIT | FILE...] [--half 1|2] [--record] [--test-name-pattern=REGEXP]";
@@ -40,7 +40,7 @@ else {
   const times = await runFiles("e2e", {
     files: inOrder(files, recorded),
     execArgv: ["--import=./e2e/setup.ts"],
-    concurrency: FILES_PER_CORE * availableParallelism(),
+    concurrency: Math.ceil(FILES_PER_CORE * availableParallelism()),
     timeout: 1_800_000,
     ...(pattern !== undefined && { testNamePatterns: pattern }),
   });
