@@ -8,7 +8,7 @@ import { availableParallelism } from "node:os";
 import { formatTimes, readTimes } from "../test/testkit/file-times.ts";
 import { parseWords, refuse, runFiles } from "../test/testkit/run-files.ts";
 import { ALL_FILES, changedSince, select } from "./areas.ts";
-import { halves, inOrder } from "./schedule.ts";
+import { halves, passes } from "./schedule.ts";
 
 /** Files wait for much of their time. But their servers use CPU meanwhile, so more files at once would make the run longer. */
 const FILES_PER_CORE = 1.5;
@@ -37,13 +37,17 @@ else {
   const files = half === undefined ? wanted : halves(wanted, recorded)[half === "1" ? 0 : 1];
   // After an edit, hundreds of processes would start from the sources, at twice the CPU.
   execFileSync(process.execPath, ["tools/build-dist.ts"], { stdio: "inherit" });
-  const times = await runFiles("e2e", {
-    files: inOrder(files, recorded),
-    execArgv: ["--import=./e2e/setup.ts"],
-    concurrency: Math.ceil(FILES_PER_CORE * availableParallelism()),
-    timeout: 1_800_000,
-    ...(pattern !== undefined && { testNamePatterns: pattern }),
-  });
+  const times = [];
+  for (const [name, some] of passes(files, recorded)) {
+    const options = {
+      files: some,
+      execArgv: ["--import=./e2e/setup.ts"],
+      concurrency: Math.ceil(FILES_PER_CORE * availableParallelism()),
+      timeout: 1_800_000,
+      ...(pattern !== undefined && { testNamePatterns: pattern }),
+    };
+    times.push(...(await runFiles(name, options)));
+  }
   if (values.record) {
     const latest = new Map([...recorded, ...times].map((one) => [one.path, one]));
     writeFileSync(

@@ -6,6 +6,8 @@ import { filesOf } from "./areas.ts";
 const UNRECORDED = { wallSeconds: 60, cpuSeconds: 25 };
 /** These add a bridge to the host, and Chromium fails its requests when an address changes. So they run before any browser does. */
 const WITH_BRIDGE = filesOf("cluster-partition ruler-partition");
+/** Its many servers work at a fixed rate. Beside other files it takes three times as long, and so three times the CPU. */
+const ALONE = filesOf("rolling-upgrade");
 
 function timesOf(files: readonly string[], recorded: readonly FileTime[]): FileTime[] {
   return files.map((path) => recorded.find((one) => one.path === path) ?? { path, ...UNRECORDED });
@@ -17,6 +19,15 @@ export function inOrder(files: readonly string[], recorded: readonly FileTime[])
     .sort((left, right) => right.wallSeconds - left.wallSeconds)
     .map(({ path }) => path);
   return [...new Set([...WITH_BRIDGE.filter((file) => files.includes(file)), ...longest])];
+}
+
+/** The runs that follow each other, each with its name and its files. */
+export function passes(
+  files: readonly string[],
+  recorded: readonly FileTime[],
+): [name: string, files: string[]][] {
+  const nameOf = (file: string): string => (ALONE.includes(file) ? "e2e-alone" : "e2e");
+  return [...Map.groupBy(inOrder(files, recorded), nameOf)];
 }
 
 /** Two halves with about the same CPU time, which is what limits a run. */

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { ALL_FILES, AREAS, CORE, changedSince, filesOf, SHARED, select } from "../../e2e/areas.ts";
-import { halves, inOrder } from "../../e2e/schedule.ts";
+import { halves, inOrder, passes } from "../../e2e/schedule.ts";
 import { readTimes } from "../testkit/file-times.ts";
 import { timeReport } from "../testkit/run-files.ts";
 
@@ -95,4 +95,12 @@ test("files that add a bridge start first, and then the longest", () => {
   );
   const order = inOrder(["short", "new", bridge, "long"], recorded);
   assert.deepEqual(order, [bridge, "long", "new", "short"]);
+});
+
+test("the rolling upgrade runs alone", () => {
+  const rolling = "e2e/rolling-upgrade.e2e.ts";
+  assert.deepEqual(passes(["a", rolling, "b"], []), [
+    ["e2e", ["a", "b"]],
+    ["e2e-alone", [rolling]],
+  ]);
 });
