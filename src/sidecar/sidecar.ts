@@ -271,8 +271,12 @@ export class Sidecar {
   async #readSharedNames(labelled: Labelled): Promise<void> {
     const always = { matcherSets: [], minTimeMs: 0, maxTimeMs: Infinity, limit: 0 };
     // `#readLabels` logs an outage, during which the last answer holds.
-    const stored = await this.#prometheus.labelNames(always).catch(() => labelled.sharedNames);
-    labelled.sharedNames = Object.keys(labelled.labels).filter((name) => stored.includes(name));
+    const stored = await this.#prometheus.labelNames(always).catch(() => undefined);
+    if (stored === undefined) return;
+    const names = Object.keys(labelled.labels);
+    // Before its first scrape, a Prometheus cannot say which names its series have.
+    labelled.sharedNames =
+      stored.length === 0 ? names : names.filter((name) => stored.includes(name));
   }
 
   /** Without an answer the last standing holds for queries. An upload asks again, and needs one. */
