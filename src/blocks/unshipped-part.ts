@@ -13,7 +13,7 @@ import { openLocalBlock } from "../tsdb/block/local-block.ts";
 import { ChunkMerger } from "../tsdb/block/merge-chunks.ts";
 import { SIDECAR } from "./block-source.ts";
 
-/** In Prometheus' directory, which ignores folders that are not named as blocks. */
+/** This folder can lie in Prometheus' directory, because Prometheus ignores folders that are not named as blocks. */
 export const PART_FOLDER = "muninn.upload";
 
 /** The span of the block's parents that are not uploaded; undefined unless that is less than the block. */

@@ -58,7 +58,7 @@ export interface DistributorDependencies
   /** As this process has them configured. */
   readonly ingesterLimits?: () => InstanceLimits;
   readonly appender: Appender;
-  /** Without it, series that relabelling merges are stored. */
+  /** The judge refuses series that relabelling would merge. Without one, they are stored. */
   readonly origins?: OriginJudge;
   /** Absent: exemplars and metadata are counted as discarded. */
   readonly exemplarsAndMetadata?: ExemplarMetadataSink;

@@ -22,7 +22,7 @@ import type { TenantState, Tenants } from "./tenants.ts";
 
 /** A tenant's series are checked once more after that: not more often than what a pair needs to be forgotten. */
 const CLEANUPS_PER_NEW_PAIRS = 30;
-/** Of a standby's push: those whose series show whether the elected replica is late. */
+/** At most this many rows of a standby's push are looked up to tell whether the elected replica is late. */
 const WITNESS_ROWS_MAX = 256;
 
 export interface Replica {
@@ -222,7 +222,7 @@ export class HaDedup {
   }
 }
 
-/** By number: some rows of each standby whose elected replica has been silent for the failover timeout. */
+/** Picks some rows of each standby whose elected replica has been silent for the failover timeout. */
 function overdueRows(
   tracker: HaTracker,
   { tenant, limits }: DecodedPush,

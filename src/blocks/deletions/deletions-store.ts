@@ -58,7 +58,7 @@ export async function readFinishedDeletions(
   return (await readList(bucket, finishedFile(tenant), signal)).deletions;
 }
 
-/** Those into whose range no sample may be pushed: the pending and the closed ones. */
+/** Reads the pending and the closed deletions, because no sample may be pushed into their ranges. */
 export async function readRefusingDeletions(
   bucket: Bucket,
   tenant: string,

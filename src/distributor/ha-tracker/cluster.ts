@@ -138,7 +138,7 @@ export class Cluster {
       : "fail-over";
   }
 
-  /** For how long the elected replica has been silent, if this other one could take its place. */
+  /** Returns how long the elected replica has been silent, if `replica` could take its place. */
   overdueMs(replica: string, failoverTimeoutMs: number, nowMs: number): number | undefined {
     const silentMs = nowMs - this.#aliveMs;
     return replica !== this.#elected.replica && silentMs >= failoverTimeoutMs

@@ -153,7 +153,7 @@ export class HaTracker {
     return this.#isElected(tenant, cluster, replica) ? "accept" : "drop";
   }
 
-  /** For how long the elected replica has been silent, if `decide` would elect this one. */
+  /** Returns how long the elected replica has been silent, if `decide` would elect this one. */
   overdueMs(tenant: string, { cluster, replica }: HaPair, limits: Limits): number | undefined {
     const known = this.#tenants.get(tenant)?.get(cluster)?.cluster;
     return known?.overdueMs(replica, limits.haTrackerFailoverTimeoutMs, this.#clock.monotonicMs());

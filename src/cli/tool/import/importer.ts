@@ -73,7 +73,7 @@ export class Importer {
   readonly #verdict: Verdict;
   readonly #verified = new Map<SourceBlock, Verified>();
   readonly #heads: WalHead[] = [];
-  /** For each block or WAL that was sent, its name, time range and counts. */
+  /** Each entry has the name, time range and counts of a block or WAL that was sent. */
   readonly #sent: [string, TimeRange, Counts][] = [];
   readonly #queries: QueryClient;
   readonly #limits: TenantLimits | undefined;
