@@ -52,7 +52,7 @@ test("a dropped label that changes its value between two scrapes loses no sample
       setLimits({ dropLabels: ["state"] });
       const startMs = clock.nowMs() - 1000_000;
       let markers = 0;
-      for (const [at, state] of [...values].entries()) {
+      for (const [at, state] of values.split("").entries()) {
         const row = (one: string, value: number | typeof STALE_HISTOGRAM) => ({
           labels: { __name__: "m", state: one },
           samples: [[startMs + 15_000 * at, value] as const],

@@ -138,7 +138,9 @@ test("a move and a backup take what they need, and a second run writes nothing",
 
 test("a backup has a tenant whose first block comes from its own flush", async () => {
   const [from, to] = [await source(), new MemoryBucket(new SystemClock())];
-  const flush = async (): Promise<undefined> => void (await putBlock(from, C, [], "new"));
+  const flush = async (): Promise<undefined> => {
+    await putBlock(from, C, [], "new");
+  };
   const buckets = { from, to };
   const options = { isBackup: true, deletesAll: false, nowMs: 5 * HOUR_MS, flush };
   await copyBucket(buckets, new Copier(buckets, () => undefined), options);
