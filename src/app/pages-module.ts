@@ -24,6 +24,7 @@ export const pagesModule = module(
   "pages",
   [
     "http",
+    "failedPushes",
     "limits",
     "cluster",
     "rings",

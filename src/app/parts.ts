@@ -42,6 +42,7 @@ import type { Ruler } from "../ruler/ruler.ts";
 import type { RuleParser } from "../ruler/rules/parse-thread.ts";
 import type { RuleSource } from "../ruler/store/source.ts";
 import type { Sidecar } from "../sidecar/sidecar.ts";
+import type { FailedPushes } from "../status/failed-pushes.ts";
 import type { StoreGatewayComponent } from "../store-gateway/component.ts";
 import type { Manifest } from "../tsdb/manifest.ts";
 import type { UsagePageSource } from "../ui/usage/usage-page.ts";
@@ -60,6 +61,7 @@ export interface Parts {
   readonly deletedTenants: DeletedTenants;
   readonly caches: Caches;
   readonly http: HttpServer;
+  readonly failedPushes: FailedPushes;
   readonly gate: TrafficGate;
   readonly cluster: Cluster;
   readonly metricUsage: UsageRecorder;

@@ -8,6 +8,7 @@ import { missingDirectories } from "../config/path-checks.ts";
 import { REPLICA_VALUE } from "../distributor/ha-tracker/replica-value.ts";
 import { HttpServer } from "../http/server.ts";
 import { REPLICA_RING_VALUE } from "../replication/rules.ts";
+import { FailedPushes } from "../status/failed-pushes.ts";
 import type { DataDirLock } from "../sys/data-dir-lock.ts";
 import { discardEmptyDirectory } from "../tsdb/data-remover.ts";
 import { restoreLabel } from "./cluster-label.ts";
@@ -75,6 +76,12 @@ export const processModules: readonly Module<Parts>[] = [
       // `traffic` has done so already, unless the start did not come that far.
       stop: () => part.shutdown(),
     };
+  }),
+
+  module("failedPushes", ["http"], ({ machine }, { http }) => {
+    const part = new FailedPushes(machine.clock);
+    http.onAnswer((request, answered) => part.count(request, answered));
+    return { part };
   }),
 
   module("gate", [], ({ overview }) => ({

@@ -44,7 +44,7 @@ import {
   notifierOptions,
   rulerOptions,
 } from "./ruler-options.ts";
-import { senderProgressCalls } from "./sender-progress.ts";
+import { senderCalls } from "./sender-progress.ts";
 
 const module = moduleOf<Parts>();
 
@@ -162,6 +162,7 @@ export const rulerModules: readonly Module<Parts>[] = [
       "rulerPeers",
       "metricUsage",
       "metering",
+      "failedPushes",
       "ingester?",
     ],
     ({ config, explicit, machine, registry }, parts) => {
@@ -206,7 +207,7 @@ export const rulerModules: readonly Module<Parts>[] = [
       // A group that only this ruler can see must not be left to another.
       const isShared = areRulesShared(config, explicit);
       const alone = (): string[] => (clock.isStarting ? [] : [options.id]);
-      const senders = senderProgressCalls(parts, machine.clock);
+      const senders = senderCalls(parts, machine.clock);
       const part = new Ruler(options, {
         io,
         outages,
@@ -223,8 +224,7 @@ export const rulerModules: readonly Module<Parts>[] = [
         liveRulers: () => (isShared ? ring.live.map(({ instance }) => instance.id) : alone()),
         progressOf: async (id, tenant) =>
           (await parts.rulerPeers.live().get(id)?.progress(tenant)) ?? [],
-        senderProgress: senders.ask,
-        hasReplicas: rings.ingester.view.options.replicationFactor > 1,
+        ...senders.calls,
         join: parts.rulerRing.activate,
         refusedAmong: (tenants) =>
           refusedTenants(tenants, rings.ingester.view, limits, cluster.reachability?.responding()),

@@ -42,8 +42,8 @@ export class HeadAccount {
     return this.#head.bytes > Math.max(this.#floorBytes, this.#settledBytes ?? 0);
   }
 
-  enterHead({ head, senders }: Tenant): void {
-    this.#tenant.set(TENANT_BYTES + senders.owed.memoryBytes);
+  enterHead({ head }: Tenant): void {
+    this.#tenant.set(TENANT_BYTES);
     const [before, now] = [this.#seriesCount, head.seriesCount];
     if (now < before) this.#floorBytes *= now / before;
     else this.#floorBytes += SERIES_BYTES * (now - before);

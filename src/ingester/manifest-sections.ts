@@ -22,15 +22,6 @@ const applied = z.object({
   ),
 });
 
-const senders = z.array(
-  z.object({
-    tenant: z.string(),
-    sent_ms: z.number(),
-    pause_ms: z.number(),
-    pushes: z.array(z.object({ ids: z.base64(), series: z.number() })).optional(),
-  }),
-);
-
 export type BlockEntry = z.infer<typeof entry>;
 export type AppliedDeletions = z.infer<typeof applied>["tenants"][number];
 
@@ -44,7 +35,6 @@ export interface Sections {
   readonly lastWrite: Section<number>;
   /** Written by releases up to 0.4.0 only. */
   readonly unchecked: Section<Record<string, number>>;
-  readonly senders: Section<z.infer<typeof senders>>;
 }
 
 export function sectionsOf(manifest: Manifest): Sections {
@@ -56,6 +46,5 @@ export function sectionsOf(manifest: Manifest): Sections {
     applied: manifest.section("series_deletions", applied),
     lastWrite: manifest.section("last_write", z.number()),
     unchecked: manifest.section("unchecked_blocks", z.record(z.string(), z.number())),
-    senders: manifest.section("senders", senders),
   };
 }

@@ -6,17 +6,14 @@ import {
   decodePushFrame,
   hasHistograms,
   hasStarts,
-  idsOf,
   intervalsOf,
   isFailoverFrame,
   isRuleResultFrame,
-  laterPushesOf,
   type PushFrameHeader,
   type PushFrameMalformed,
   readPushFrameHeader,
   replicaHashesOf,
 } from "../wire/push-frame.ts";
-import type { WatchedRows } from "./owed-samples.ts";
 
 export interface PushSize extends PushFrameHeader {
   /** An upper bound on the bytes of all histogram messages. */
@@ -26,7 +23,7 @@ export interface PushSize extends PushFrameHeader {
 }
 
 /** Rows of a push, whatever they came as. */
-export interface PushRows extends WatchedRows {
+export interface PushRows {
   /** For admission, before anything is decoded. */
   readonly size: PushSize;
   append(head: Head, limits: AppendLimits): HeadReport;
@@ -57,8 +54,6 @@ export function batchRows(batch: SeriesBatch): PushRows {
         replicaHashes: batch.replicaHashes,
       }),
     mayGetZero: () => true,
-    ids: batch.ids.subarray(0, 16 * batch.seriesCount),
-    laterPushes: [],
     isFailover: batch.isFailover === true,
     isRuleResult: batch.isRuleResult === true,
     intervalsMs: batch.intervalsMs,
@@ -93,22 +88,11 @@ export function frameRows(frame: Uint8Array): PushRows {
       throw malformedError({ malformed: "a histogram is invalid", offsetBytes: otherBytes });
     },
     mayGetZero: (head) => head.mayFrameGetZero(frame),
-    ids: idsOf(frame, size),
-    laterPushes: laterPushesOf(frame, size),
     isFailover,
     isRuleResult,
     intervalsMs: intervalsOf(frame, size),
     batch: () => ({ ...decodeRows(frame), isFailover, replicaHashes }),
   };
-}
-
-/** Decodes the rows, and returns the time of their oldest sample. */
-export function oldestMsOf(rows: PushRows): number {
-  const { timestampsMs } = rows.batch();
-  let oldestMs = Infinity;
-  for (const timeMs of timestampsMs.subarray(0, rows.size.sampleCount))
-    oldestMs = Math.min(oldestMs, Number(timeMs));
-  return oldestMs;
 }
 
 /** Throws "push-frame-malformed". */

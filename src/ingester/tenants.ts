@@ -30,8 +30,7 @@ import { DiskState, type DiskStateDependencies } from "./disk-state.ts";
 import { LocalBlocks } from "./local-blocks.ts";
 import type { IngesterMetrics } from "./metrics.ts";
 import type { IngesterInstanceLimits, IngesterOptions } from "./options.ts";
-import { SenderPace } from "./sender-pace.ts";
-import { resumePaces, savePaces } from "./stored-paces.ts";
+import { SenderPushes } from "./sender-pushes.ts";
 import { WalPairing } from "./wal-pairing.ts";
 
 export interface TenantsDependencies extends BlockInventoryDependencies, DiskStateDependencies {
@@ -82,7 +81,7 @@ export interface Tenant {
   readonly rate: SmoothRate;
   /** Since it was opened. */
   storedSamples: number;
-  readonly senders: SenderPace;
+  readonly senders: SenderPushes;
 }
 
 /** Makes the tenant's deletion apply to this data. */
@@ -194,7 +193,6 @@ export class Tenants {
     for (const tenant of this.all()) this.#noteAllChanged(tenant);
     const dateOf = (one: Tenant) =>
       one.undatedSinceMs === undefined ? one.storedCreatedAtMs : null;
-    resumePaces(this.disk, this.#open);
     await this.disk.finishRecovery(Array.from(this.all(), (one) => [one.name, dateOf(one)]));
     this.#isRecovered = true;
   }
@@ -350,10 +348,7 @@ export class Tenants {
       openSinceMs,
       rate: new SmoothRate(),
       storedSamples: 0,
-      senders: new SenderPace(clock, {
-        seriesCount: () => head.seriesCount,
-        lastTimes: (ids) => head.scan.reader.lastTimes(ids),
-      }),
+      senders: new SenderPushes(clock, head),
     };
     this.#open.set(name, tenant);
     return tenant;
@@ -478,10 +473,7 @@ export class Tenants {
   }
 
   async closeAll(): Promise<void> {
-    if (this.#isRecovered) {
-      await this.inventory.save();
-      await savePaces(this.disk, this.#open);
-    }
+    if (this.#isRecovered) await this.inventory.save();
     for (const { head, blocks } of this.#open.values()) {
       await head.files.close();
       await blocks.close();

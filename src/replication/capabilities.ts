@@ -3,7 +3,7 @@ import type { Member } from "../ring/ring-view.ts";
 import { type Metadata, stateOf, withState } from "./state.ts";
 
 /** Release 0.5.0 has all of these, and uses a feature only with peers that list it. */
-const OF_PREVIOUS_RELEASE = ["suspend", "lossless", "policy", "first-rows"];
+const OF_PREVIOUS_RELEASE = ["suspend", "lossless", "policy"];
 
 /** Those that the previous release lacks. Never reuse a name. Every heartbeat carries the list, so keep names short. */
 const CAPABILITIES = [

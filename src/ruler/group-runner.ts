@@ -24,8 +24,7 @@ import { type OutboxOptions, RESOLVED_KEPT_MS } from "./outbox.ts";
 import type { PauseWatch } from "./pause-watch.ts";
 import { evaluationTimeMs, type GroupPlan, nextTimeMs } from "./plan.ts";
 import { ProvisionalAlerts } from "./provisional-alerts.ts";
-import type { Rule } from "./rules/types.ts";
-import { SENDER_POLL_MS, type Senders } from "./senders.ts";
+import type { Senders } from "./senders.ts";
 import { Sleeper } from "./sleeper.ts";
 import type { TemplateLinks } from "./source-link.ts";
 import type { StaleSeries } from "./stale-series.ts";
@@ -34,7 +33,18 @@ import type { StateStore } from "./store/state-store.ts";
 
 export interface RunnerOptions extends CatchUpOptions, OutboxOptions, TemplateLinks {}
 
+/** Follows what a group has evaluated, and with which rules. */
+interface History {
+  /** The runner has its cursor. `storedMs` is the one from the bucket, and is undefined for a new group. */
+  onResume(plan: GroupPlan, cursorMs: number, storedMs: number | undefined): void;
+  /** The times from `fromMs` to `toMs` lack results. It is called before a later cursor is stored. */
+  onMissed(plan: GroupPlan, fromMs: number, toMs: number): void;
+  /** `plan` replaces `before`, which was in force up to `cursorMs`. */
+  onEdit(before: GroupPlan, plan: GroupPlan, cursorMs: number): void;
+}
+
 export interface RunnerDependencies {
+  readonly history?: History;
   readonly io: RuleIo;
   readonly state: StateStore;
   readonly outages: Outages;
@@ -96,8 +106,6 @@ export class GroupRunner {
   /** True if another ruler may have run the group while this one was paused or cut off. */
   #isOutdated = false;
   #pauses: number;
-  /** Set while the group is late because it has waited for samples. `aheadMs` is the last time of the alerts that do not wait. */
-  #held: { aheadMs: number; isPublished: boolean } | undefined;
 
   constructor(
     plan: GroupPlan,
@@ -111,13 +119,21 @@ export class GroupRunner {
     this.#pauses = deps.pauses.check();
     this.#report = new GroupReport(plan, deps);
     this.counts = this.#report.counts;
+    const onMissed = (timeMs: number): void =>
+      deps.history?.onMissed(this.evaluator.plan, timeMs, timeMs);
     this.evaluator = new GroupEvaluator(plan, {
       io,
       clock,
       memory,
       options,
-      onRule: (state, failure) => this.#report.onRule(state, failure),
-      onMissed: (timeMs) => this.#report.onRuleMissed(timeMs),
+      onRule: (state, failure) => {
+        this.#report.onRule(state, failure);
+        if (failure === "operator" && state.rule.kind === "record") onMissed(state.doneMs);
+      },
+      onMissed: (timeMs) => {
+        this.#report.onRuleMissed(timeMs);
+        onMissed(timeMs);
+      },
     });
     this.#state = new GroupState(this.evaluator, deps.state, clock);
     this.#provisional = new ProvisionalAlerts(this.evaluator, options, deps);
@@ -219,7 +235,8 @@ export class GroupRunner {
     const { plan, rules } = this.evaluator;
     const storedMs = this.#state.resume(found, ownedMs);
     this.#cursorMs = this.#takenAtMs = storedMs ?? ownedMs;
-    this.#failure = this.#held = undefined;
+    this.#deps.history?.onResume(plan, this.#cursorMs, storedMs);
+    this.#failure = undefined;
     this.#isResuming = true;
     this.#provisional.drop();
     this.#announcer.update();
@@ -268,10 +285,10 @@ export class GroupRunner {
         one.doneMs = one.writtenMs = -Infinity;
         one.alertsAtMs = Math.min(one.alertsAtMs, nowMs);
       }
-      this.#held = undefined;
       this.#provisional.drop();
     }
     if (before !== this.#plan) {
+      this.#deps.history?.onEdit(before, this.#plan, cursorMs);
       const { removed, edited } = evaluator.update(this.#plan);
       this.#provisional.update();
       for (const state of removed) staleSeries.onEdit(before, state, state.rule);
@@ -359,60 +376,30 @@ export class GroupRunner {
     if (!this.#isOutdated) this.#announcer.notify(isOvertaken ? "firing" : "all");
   }
 
-  /** Reports whether the evaluation at `timeMs` can run. Otherwise it has skipped times, or waited for samples or inputs. */
+  /** Reports whether the evaluation at `timeMs` can run. Otherwise it has skipped times, or waited for inputs. */
   async #isReady(timeMs: number): Promise<boolean> {
-    const { clock, senders, inputs: groups } = this.#deps;
+    const { clock, inputs: groups } = this.#deps;
     const { plan } = this.evaluator;
     const oldestMs = this.#catchUp.oldestMs(plan);
     if (timeMs < oldestMs) return this.#skip(timeMs, oldestMs);
-    const needsSamples = plan.rules.some((rule) => groups.needsAllSamples(plan, rule));
-    if (needsSamples && (await senders.owe(plan, timeMs, this.#held !== undefined))) {
-      this.#held ??= { aheadMs: -Infinity, isPublished: true };
-      // The group is as far as it can be, so its lateness is no sign of slow rules.
-      this.#catchUp.noteEvaluation(0, true);
-      this.wait = "recording rules, and alerts on their series, wait for the tenant's late samples";
-      return await this.#alertAhead(timeMs, SENDER_POLL_MS);
-    }
-    const isLate =
-      this.#held !== undefined || clock.nowMs() - timeMs > Math.min(LATE_MS, plan.intervalMs);
+    const isLate = clock.nowMs() - timeMs > Math.min(LATE_MS, plan.intervalMs);
     if (!isLate && !this.#isResuming && this.#senderWaitMs() < -RECOVERY_MS) return true;
     const inputs = await groups.of(plan);
     if (this.#catchUp.waitsFor(inputs, plan, timeMs, isLate)) {
       this.wait = "the group waits for the rule groups that it reads to catch up";
-      return await this.#alertAhead(timeMs, INPUT_POLL_MS);
+      await this.#sleeper.sleep(INPUT_POLL_MS);
+      return false;
     }
     const firstMs = this.#catchUp.afterGaps(inputs, plan, timeMs);
     this.#isResuming ||= firstMs > timeMs;
     return firstMs <= timeMs || this.#skip(timeMs, firstMs);
   }
 
-  /** Waits for up to `delayMs`. If late samples are the cause, the alerts that need none go on ahead of the group. */
-  async #alertAhead(owedMs: number, delayMs: number): Promise<false> {
-    const { clock, inputs, outages } = this.#deps;
-    const { plan } = this.evaluator;
-    const { signal } = this.#stopped;
-    const held = this.#held;
-    const timeMs = Math.max(owedMs, nextTimeMs(plan, held?.aheadMs ?? 0));
-    const leftMs = timeMs - clock.nowMs();
-    if (held !== undefined && leftMs <= 0 && outages.absentForMs(timeMs, this.#takenAtMs) <= 0) {
-      const only = (one: Rule): boolean =>
-        one.kind === "alert" && !inputs.needsAllSamples(plan, one);
-      if (!(await this.evaluator.evaluate({ timeMs, signal, mayMiss: false, only }))) {
-        Object.assign(held, { aheadMs: timeMs, isPublished: false });
-        delayMs = 0;
-      }
-    } else if (held?.isPublished === false) {
-      held.isPublished = true;
-      await this.#publish(this.#cursorMs ?? 0);
-    }
-    await this.#sleeper.sleep(leftMs > 0 ? Math.min(delayMs, timeMs - clock.nowMs()) : delayMs);
-    return false;
-  }
-
   /** Skips the evaluations from `fromMs` to before `toMs`. */
   #skip(fromMs: number, toMs: number): false {
     const { plan } = this.evaluator;
     this.#catchUp.skip(this.evaluator, fromMs, toMs);
+    this.#deps.history?.onMissed(plan, fromMs, toMs - plan.intervalMs);
     this.#report.onSkip(fromMs, (toMs - fromMs) / plan.intervalMs);
     this.#cursorMs = toMs - plan.intervalMs;
     return false;
@@ -437,8 +424,6 @@ export class GroupRunner {
     const lateMs = clock.nowMs() - timeMs;
     this.#checkPause();
     this.#isResuming = false;
-    if (lateMs < plan.intervalMs) this.#held = undefined;
-    else if (this.#held !== undefined) this.#held.isPublished = false;
     this.#catchUp.noteEvaluation(this.#isOutdated ? 0 : durationMs, lateMs < plan.intervalMs);
     this.#report.onEvaluation(timeMs, durationMs, isLate);
     // Notify only of the present, or a catch-up would page for alerts that are over. A slow group counts as present.

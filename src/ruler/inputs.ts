@@ -5,7 +5,6 @@ import type { GroupProgress, MissedSpan } from "../rpc/ruler.ts";
 import {
   fixedValueOf,
   mayRead,
-  maySelect,
   namesWrittenBy,
   type Selectors,
   selectorsOf,
@@ -95,20 +94,6 @@ export class Inputs {
       return plans.map((plan) => this.#inputOf(plan));
     });
     return Promise.all(inputs);
-  }
-
-  /** Reports whether a rule needs all samples of its time: it records from them, or it reads what a rule records. */
-  needsAllSamples(plan: GroupPlan, rule: Rule): boolean {
-    const selectors = parsedSelectors(rule, plan);
-    if (rule.kind === "record") return selectors.length > 0;
-    return tenantsReadBy(plan).some((tenant) => {
-      const assignment = this.#deps.assignmentOf(tenant);
-      return selectors.some((matchers) =>
-        assignment
-          ?.writersOf(fixedValueOf(matchers, METRIC_NAME))
-          .some((writer) => maySelect([matchers], writer.rule)),
-      );
-    });
   }
 
   /** Returns a group's progress from its owner, or undefined if no ruler reports it. */

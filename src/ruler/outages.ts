@@ -102,13 +102,6 @@ export class Outages implements WriteObserver {
     return this.#clock.monotonicMs() - lastMs <= 2 * RETRY_MS ? lastMs : undefined;
   }
 
-  /** If the tenant's writes fail now, returns for how long they have. */
-  failingForMs(tenant: string): number | undefined {
-    const failing = this.#tenants.peek(tenant)?.failing;
-    if (failing === undefined || this.failedAtMs([tenant]) === undefined) return undefined;
-    return this.#clock.monotonicMs() - failing.sinceMs;
-  }
-
   /** Reports whether the ring shows that the tenant lacks a write quorum. */
   isRefused(tenant: string): boolean {
     return this.#refused.has(tenant);

@@ -44,10 +44,10 @@ export interface RulerOptions extends RunnerOptions {
 export interface RulerDependencies
   extends Pick<
       RunnerDependencies,
-      "io" | "state" | "outages" | "clock" | "memory" | "logger" | "metrics"
+      "io" | "state" | "outages" | "clock" | "memory" | "logger" | "metrics" | "history"
     >,
     Pick<InputsDependencies, "progressOf">,
-    Pick<SendersDependencies, "senderProgress" | "hasReplicas">,
+    Pick<SendersDependencies, "senderProgress" | "pushFailures">,
     Pick<CatalogDependencies, "source" | "deletedTenants"> {
   readonly notifier: Notifier;
   readonly limits: LimitsSource;
@@ -115,7 +115,7 @@ export class Ruler implements RulerClient {
         this.#catalog.reloadAfterAbsence();
       }),
       inputs,
-      senders: new Senders(options, deps),
+      senders: new Senders(deps),
       staleSeries: new StaleSeries({
         ...deps,
         inputs,

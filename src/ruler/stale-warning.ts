@@ -1,5 +1,5 @@
 /**
- * Says on a group's alerts that their samples have stopped. A target that recovers meanwhile looks like one that stays down, so
+ * Says on a group's alerts that the tenant's pushes fail. A target that recovers meanwhile looks like one that stays down, so
  * the alert goes on, and whoever is paged learns why it may be wrong.
  */
 import type { Clock } from "../base/clock.ts";
@@ -28,27 +28,28 @@ export async function staleWarning(
     return undefined;
   const tenants = tenantsReadBy(plan);
   const times = await Promise.all(tenants.map((tenant) => stoppedAtMs(tenant, deps)));
-  // Rules run behind the clock, so a shorter stop has not affected them.
-  const latestMs = deps.clock.nowMs() - DEFAULT_RULE_OFFSET_MS;
   const stops = times.flatMap((timeMs, at) =>
-    timeMs < latestMs ? `since ${secondText(timeMs)} for tenant ${quoted(tenants[at] ?? "")}` : [],
+    timeMs === undefined
+      ? []
+      : `since ${secondText(timeMs)} for tenant ${quoted(tenants[at] ?? "")}`,
   );
   if (stops.length === 0) return undefined;
-  return `Muninn has stored nothing ${stops.join(", and ")}, so this alert may be out of date. Check whether pushes fail, or the senders have stopped.`;
+  return `Muninn has stored nothing ${stops.join(", and ")}, so this alert may be out of date. Check why its pushes fail.`;
 }
 
-/** Returns Infinity while samples arrive. The ingesters also know of a stop whose failing pushes this process does not see. */
+/** Returns the time of the last stored sample if pushes have failed since then. Silence alone proves nothing: a sender may be rare. */
 async function stoppedAtMs(
   tenant: string,
   { clock, outages, senders }: StaleDependencies,
-): Promise<number> {
+): Promise<number | undefined> {
   const progress = await senders.progressOf(tenant);
-  const failingMs = outages.failingForMs(tenant);
-  if (progress !== undefined) {
-    if (senders.areSilent(progress) || progress.idleMs >= (failingMs ?? Infinity))
-      return progress.sentMs;
-    // Without a quorum, one replica may still take the samples of pushes that fail.
-    if (!outages.isRefused(tenant)) return Infinity;
-  }
-  return failingMs === undefined ? Infinity : clock.nowMs() - failingMs;
+  // Without a quorum, one replica may still take the samples of pushes that fail.
+  const idleMs = outages.isRefused(tenant) ? Infinity : (progress?.idleMs ?? 0);
+  // Rules run behind the clock, so a shorter stop has not affected them.
+  if (idleMs <= DEFAULT_RULE_OFFSET_MS) return undefined;
+  const failures = await senders.failuresOf(tenant);
+  if (failures === undefined || failures.firstAgoMs <= DEFAULT_RULE_OFFSET_MS) return undefined;
+  if (failures.lastAgoMs > idleMs) return undefined;
+  const isStoring = progress === undefined || progress.idleMs <= DEFAULT_RULE_OFFSET_MS;
+  return isStoring ? clock.nowMs() - failures.firstAgoMs : progress.sentMs;
 }

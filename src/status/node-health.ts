@@ -19,6 +19,7 @@ import type { RpcClient } from "../rpc/http/rpc-client.ts";
 import { poolOf, type RpcPool } from "../rpc/http/rpc-pool.ts";
 import type { ClockOffset, DiskView, HealthSource, HealthView, MemoryView } from "../ui/views.ts";
 import { clusterRejections, ownRejections, type RejectionSources } from "./cluster-rejections.ts";
+import type { FailedPushes } from "./failed-pushes.ts";
 import { memberClocks } from "./member-clocks.ts";
 import { type RejectionMeter, Traffic } from "./traffic.ts";
 
@@ -29,6 +30,7 @@ const CLOCKS_FRESH_MS = 15_000;
 
 export interface HealthParts {
   readonly http: HttpServer;
+  readonly failedPushes: FailedPushes;
   readonly limits: Overrides;
   readonly cluster: Pick<Cluster, "fileVersions">;
   readonly rings: Pick<Rings, "distributor" | "all">;
@@ -78,7 +80,10 @@ export class NodeHealth implements HealthSource {
     parts.rpc.serve(
       routesOf(STATUS_CALLS, {
         time: async () => ({ nowMs: machine.clock.nowMs(), processId: parts.rpc.processId }),
-        rejections: async (tenant) => ownRejections(this.#rejectionSources, tenant),
+        rejections: async (tenant) => ({
+          ...ownRejections(this.#rejectionSources, tenant),
+          failures: tenant === undefined ? undefined : parts.failedPushes.of(tenant),
+        }),
       }),
     );
     this.#memberClocks = withTtlCache(machine.clock, {

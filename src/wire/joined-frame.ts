@@ -2,7 +2,6 @@
 import { crc32c } from "../kernel/host/crc32c.ts";
 import {
   CRC_BYTES,
-  FLAG_FIRST_ROWS,
   FLAG_JOINED,
   FLAG_ONE_SAMPLE,
   FLAG_RULE_RESULTS,
@@ -62,8 +61,7 @@ export function joinFrames(frames: readonly JoinableFrame[]): Uint8Array {
     seriesCount += frame.seriesCount;
     sizeBytesMax += frame.bytes.length + TIME_BYTES_MAX;
   }
-  const markBytes = Math.ceil(seriesCount / 8);
-  const joined = Buffer.allocUnsafe(sizeBytesMax + markBytes);
+  const joined = Buffer.allocUnsafe(sizeBytesMax);
   let idsAt = HEADER_BYTES;
   let valuesAt = idsAt + ID_BYTES * seriesCount;
   let timesAt = valuesAt + VALUE_BYTES * seriesCount;
@@ -86,21 +84,10 @@ export function joinFrames(frames: readonly JoinableFrame[]): Uint8Array {
     timesAt = copy(bytes, laterTimesAt, bytes.length - CRC_BYTES, timesAt);
     previousMs = lastMs;
   }
-  const end = timesAt + markBytes;
-  markFirstRows(joined.subarray(timesAt, end), frames);
-  joined.writeUInt16LE(joined.readUInt16LE(6) | FLAG_JOINED | FLAG_FIRST_ROWS, 6);
+  joined.writeUInt16LE(joined.readUInt16LE(6) | FLAG_JOINED, 6);
   joined.writeUInt32LE(seriesCount, 8);
   joined.writeUInt32LE(seriesCount, 12);
-  return joined.subarray(0, joined.writeUInt32LE(crc32c(joined.subarray(0, end)), end));
-}
-
-function markFirstRows(bits: Uint8Array, frames: readonly JoinableFrame[]): void {
-  bits.fill(0);
-  let row = 0;
-  for (const { seriesCount } of frames) {
-    bits[row >> 3] = (bits[row >> 3] ?? 0) | (1 << (row & 7));
-    row += seriesCount;
-  }
+  return joined.subarray(0, joined.writeUInt32LE(crc32c(joined.subarray(0, timesAt)), timesAt));
 }
 
 function putZigzag(bytes: Uint8Array, start: number, value: number): number {

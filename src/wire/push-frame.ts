@@ -155,17 +155,7 @@ export function replicaHashesOf(frame: Uint8Array): Uint16Array | undefined {
   return new Uint16Array(new Uint8Array(hashes).buffer);
 }
 
-/** Returns the rows after the first at which a joined push begins, in order. */
-export function laterPushesOf(frame: Uint8Array, { seriesCount }: PushFrameHeader): number[] {
-  const [rows, count] = [[] as number[], firstRowsBytes(frame)];
-  for (let at = 0, from = frame.length - CRC_BYTES - count; at < count; at++) {
-    for (let bits = frame[from + at] ?? 0, row = 8 * at; bits !== 0; bits >>= 1, row++) {
-      if (bits & 1 && row > 0 && row < seriesCount) rows.push(row);
-    }
-  }
-  return rows;
-}
-
+/** A distributor of 0.5.0 sends these bytes until it has seen the upgraded ingester's ring entry. They are skipped. */
 function firstRowsBytes(frame: Uint8Array): number {
   const hasFirstRows = (((frame[7] ?? 0) << 8) & FLAG_FIRST_ROWS) !== 0;
   return hasFirstRows ? Math.ceil(viewOf(frame).getUint32(8, true) / 8) : 0;
@@ -188,10 +178,6 @@ function sealed(frame: Uint8Array, flags: number): Uint8Array {
 /** Of a frame whose header was read. */
 export function isFailoverFrame(frame: Uint8Array): boolean {
   return ((frame[6] ?? 0) & FLAG_FAILOVER) !== 0;
-}
-
-export function idsOf(frame: Uint8Array, { seriesCount }: PushFrameHeader): Uint8Array {
-  return frame.subarray(HEADER_BYTES, HEADER_BYTES + 16 * seriesCount);
 }
 
 export function isRuleResultFrame(frame: Uint8Array): boolean {

@@ -8,12 +8,7 @@ import { type FrameKind, PushJoiner } from "../../src/replication/push/joiner.ts
 import type { Member } from "../../src/ring/ring-view.ts";
 import type { PushResponse } from "../../src/rpc/ingester.ts";
 import { asJoinable, joinFrames } from "../../src/wire/joined-frame.ts";
-import {
-  asFailoverFrame,
-  decodePushFrame,
-  encodePushFrame,
-  laterPushesOf,
-} from "../../src/wire/push-frame.ts";
+import { asFailoverFrame, decodePushFrame, encodePushFrame } from "../../src/wire/push-frame.ts";
 import { IngesterFixture } from "../ingester/ingester-fixture.ts";
 import { alive, grow, instance, NOW_MS, viewOf } from "../ring/fixture.ts";
 import { namedSeries, writeBody } from "../testkit/remote-write.ts";
@@ -73,9 +68,6 @@ test("a joined frame has the rows of its parts [slow]", async () => {
     fc.property(fc.array(anyPart, { minLength: 1 }), (parts) => {
       const frames = parts.flatMap((rows) => asJoinable(frameOf(rows)) ?? []);
       const joined = joinFrames(frames);
-      const header = { seriesCount: parts.flat().length, sampleCount: 0, labelBytes: 0 };
-      const later = parts.slice(1).map((_, at) => parts.slice(0, at + 1).flat().length);
-      assert.deepEqual(laterPushesOf(joined, header), later);
       const whole = frameOf(parts.flat());
       assert.deepEqual(decodePushFrame(new Uint8Array(joined)), decodePushFrame(whole));
     }),

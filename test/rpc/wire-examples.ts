@@ -178,7 +178,12 @@ const MEMBER: Example[] = [
     { nowMs: 1, omitted: 2, rejections: [{ ...rejected, message: "m", series: "s" }] },
   ],
   ["rejections", [undefined], { nowMs: 1, omitted: 0, rejections: [] }],
-  ["senders", ["t"], { sentMs: 1, idleMs: 2, pauseMs: 3, backlogMs: 4 }],
+  [
+    "rejections",
+    ["t"],
+    { nowMs: 1, omitted: 0, rejections: [], failures: { firstAgoMs: 3, lastAgoMs: 2 } },
+  ],
+  ["senders", ["t"], { sentMs: 1, idleMs: 2 }],
   ["senders", ["t"], undefined],
 ];
 

@@ -7,13 +7,12 @@ import { OpError } from "../../src/base/errors.ts";
 import type { ProcessMemory } from "../../src/base/process-memory.ts";
 import { DeletedTenants } from "../../src/blocks/deleted-tenants.ts";
 import { defaultConfig } from "../../src/config/defaults.ts";
-import { SenderPace } from "../../src/ingester/sender-pace.ts";
+import { SenderPushes } from "../../src/ingester/sender-pushes.ts";
 import { formatLabels, type Labels, labelValue } from "../../src/model/labels.ts";
 import type { Limits } from "../../src/model/limits.ts";
 import type { Sample } from "../../src/promql/engine/result-vector.ts";
 import type { GroupStatus, RuleFilter } from "../../src/query/rules-service.ts";
 import type { RejectedSamples } from "../../src/rpc/ingester.ts";
-import type { SenderProgress } from "../../src/rpc/sender-progress.ts";
 import { AllRulers } from "../../src/ruler/all-rulers.ts";
 import { PROBE_QUERY } from "../../src/ruler/eval/group-evaluator.ts";
 import { labelsOfRecord } from "../../src/ruler/eval/label-sets.ts";
@@ -27,6 +26,7 @@ import type { RuleGroup } from "../../src/ruler/rules/types.ts";
 import { BucketRules } from "../../src/ruler/store/bucket-rules.ts";
 import type { RuleSource } from "../../src/ruler/store/source.ts";
 import { StateStore } from "../../src/ruler/store/state-store.ts";
+import { FailedPushes } from "../../src/status/failed-pushes.ts";
 import type { TypedSeries } from "../../src/write/series.ts";
 import { MemoryLogger } from "../testkit/loggers.ts";
 import { MemoryBucket } from "../testkit/memory-bucket.ts";
@@ -86,13 +86,11 @@ export class World {
   /** In place of `scripts` and `written`. */
   storage: Pick<LiveIoDependencies, "queries" | "appender"> | undefined;
   progressCalls = 0;
+  readonly #head = { newestSentMs: -Infinity };
   /** What the ingesters know of the senders of every tenant. */
-  readonly senders: SenderPace = new SenderPace(this.clock, {
-    seriesCount: () => 0,
-    lastTimes: () => [],
-  });
-  /** In place of `senders`: the answers of several ingesters that are replicas. */
-  replicas: (() => Promise<SenderProgress | undefined>[]) | undefined;
+  readonly #senders = new SenderPushes(this.clock, this.#head);
+  /** What a distributor in another process knows. */
+  readonly failedPushes: FailedPushes = new FailedPushes(this.clock);
   /** Of ingesters, by the ring. */
   hasQuorum = true;
   /** Those whose shard alone lacks it. */
@@ -169,6 +167,12 @@ export class World {
   push(labels: Record<string, string>, seconds: readonly number[]): void {
     const samples = seconds.map((second) => ({ timestampMs: START_MS + second * 1000, value: 1 }));
     void this.#append([{ labels: labelsOfRecord(labels), samples }]);
+  }
+
+  /** The ingesters store a sender's push, whose newest sample is of this second. */
+  storePush(second: number = secondOf(this.clock.nowMs())): void {
+    this.#head.newestSentMs = Math.max(this.#head.newestSentMs, START_MS + second * 1000);
+    this.#senders.note(START_MS + second * 1000);
   }
 
   /** Every query fails between these seconds. */
@@ -349,8 +353,8 @@ export class World {
           if (other === undefined || other.isKilled) throw UNAVAILABLE;
           return await other.ruler.progress(tenant);
         },
-        senderProgress: () => this.replicas?.() ?? [Promise.resolve(this.senders.progress)],
-        hasReplicas: this.replicas !== undefined,
+        pushFailures: (tenant) => [Promise.resolve(this.failedPushes.of(tenant))],
+        senderProgress: () => [Promise.resolve(this.#senders.progress)],
         join: async () => void this.live.add(id),
         refusedAmong: (tenants) =>
           tenants.filter((one) => !this.hasQuorum || this.refusedTenants.has(one)),

@@ -1,4 +1,4 @@
-/** An alert whose samples have stopped says since when. */
+/** An alert whose tenant's pushes fail says since when. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { OpError } from "../../src/base/errors.ts";
@@ -14,7 +14,7 @@ const TARGET_DOWN = { alert: "TargetDown", expr: "up == 0", annotations: { summa
 
 function textSince(second: number): string {
   const time = secondText(START_MS + second * 1000);
-  return `Muninn has stored nothing since ${time} for tenant "t", so this alert may be out of date. Check whether pushes fail, or the senders have stopped.`;
+  return `Muninn has stored nothing since ${time} for tenant "t", so this alert may be out of date. Check why its pushes fail.`;
 }
 
 const CAUSES = {
@@ -46,8 +46,8 @@ for (const [name, cause] of Object.entries(CAUSES)) {
     for (let second = 5; second <= 400; second += 5) {
       await world.until(second);
       const fails = second >= 95 && second < 300;
-      if (!fails || cause.stores)
-        world.senders.note(world.clock.nowMs(), () => world.clock.nowMs());
+      if (!fails || cause.stores) world.storePush();
+      if (fails) world.failedPushes.note("t");
       world.writeFault = fails ? cause.fault : undefined;
       world.hasQuorum = !fails || cause.hasQuorum;
       const [rule] = (await world.status())[0]?.rules ?? [];
@@ -69,6 +69,7 @@ for (const [name, cause] of Object.entries(CAUSES)) {
 test("an alert has no warning between the pushes of a rare sender, or if only the ruler cannot write", async () => {
   for (const [pause, unwritable] of [
     [120, "nobody"],
+    [120, "a"],
     [5, "a"],
   ] as const) {
     const world = new World();
@@ -77,7 +78,7 @@ test("an alert has no warning between the pushes of a rare sender, or if only th
     await world.put([TARGET_DOWN]);
     for (let second = pause; second <= 600; second += pause) {
       await world.until(second);
-      world.senders.note(world.clock.nowMs(), () => world.clock.nowMs());
+      world.storePush();
       if (second >= 100) world.unwritable.add(unwritable);
     }
     assert.deepEqual(new Set(world.sent.map((one) => one.annotations.length)), new Set([1]));
@@ -91,12 +92,43 @@ test("an alert has no warning between the pushes of two senders that push within
   for (let second = 5; second <= 600; second += 60) {
     for (const at of [second, second + 2.5]) {
       await world.until(at);
-      world.senders.note(world.clock.nowMs(), () => world.clock.nowMs());
+      world.storePush();
     }
-    // The pace is known after two periods.
-    if (second === 125) await world.put([TARGET_DOWN], { interval: "10s" });
+    if (second === 5) await world.put([TARGET_DOWN], { interval: "10s" });
   }
   assert.deepEqual(new Set(world.sent.map((one) => one.annotations.length)), new Set([1]));
+});
+
+/** Returns the seconds at which the API shows a warning. `act` runs every 5 s. */
+async function warnedSeconds(act: (world: World, second: number) => void): Promise<number[]> {
+  const world = new World();
+  world.scripts.set("up == 0", () => [sample({})]);
+  await world.start("a");
+  await world.put([TARGET_DOWN]);
+  const seconds: number[] = [];
+  for (let second = 2; second < 600; second += 5) {
+    await world.until(second);
+    act(world, second);
+    const [rule] = (await world.status())[0]?.rules ?? [];
+    if (rule?.alerts?.[0]?.annotations["muninn_warning"] !== undefined) seconds.push(second);
+  }
+  return seconds;
+}
+
+test("a rare sender whose push succeeds at the second attempt causes no warning", async () => {
+  const seconds = await warnedSeconds((world, second) => {
+    if (second === 117) world.failedPushes.note("t");
+    else if (second % 60 === 57 || second === 122) world.storePush();
+  });
+  assert.deepEqual(seconds, []);
+});
+
+test("the warning ends five minutes after the last failure if the sender never returns", async () => {
+  const seconds = await warnedSeconds((world, second) => {
+    if (second < 100) world.storePush();
+    else if (second < 200) world.failedPushes.note("t");
+  });
+  assert.deepEqual([seconds[0], seconds.at(-1)], [122, 497]);
 });
 
 test("the warning reaches Alertmanager, the API and the page from a process whose disk is full [slow]", async () => {

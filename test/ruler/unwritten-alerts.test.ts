@@ -90,7 +90,7 @@ test("on a full disk, a rate that falls for lack of samples starts no alert, but
     await world.put(rules);
     for (let second = 5; second <= 90; second += 5) {
       await world.until(second);
-      world.senders.note(world.clock.nowMs(), () => world.clock.nowMs());
+      world.storePush();
     }
   });
   await world.until(590);
@@ -131,7 +131,7 @@ test("an alert ends while only the ruler's writes fail", async () => {
   await world.put([{ alert: "A", expr: "up" }], { query_offset: "10s" });
   for (let second = 5; second <= 220; second += 5) {
     await world.until(second);
-    world.senders.note(world.clock.nowMs(), () => world.clock.nowMs());
+    world.storePush();
     if (second === 95) world.unwritable.add("a");
   }
   assert.deepEqual(changes(world, "A"), ["firing from 10", "resolved from 10"]);

@@ -92,7 +92,7 @@ export class SimRuler {
       liveRulers: () => this.ring.live.map(({ instance }) => instance.id),
       progressOf: () => Promise.reject(new Error("no group of the model reads another")),
       senderProgress: () => [],
-      hasReplicas: true,
+      pushFailures: () => [],
       join: () => this.#member.ready(),
       refusedAmong: (tenants) =>
         refusedTenants(tenants, rings.ingester.view, limits, cluster.reachability?.responding()),

@@ -12,7 +12,6 @@ export interface MemberStatus {
 }
 
 export interface Senders {
-  /** Rejects with "not-found" if the ingester's release lacks the call. */
   senders(tenant: string): Promise<SenderProgress | undefined>;
 }
 
@@ -36,20 +35,15 @@ const rejectionsResponse = z.object({
       series: z.string(),
     }),
   ),
+  /** Is present if one tenant was asked for, and its pushes have failed lately. */
+  failures: z.object({ firstAgoMs: z.number(), lastAgoMs: z.number() }).optional(),
 });
 
 export type RejectionsResponse = z.infer<typeof rejectionsResponse>;
 
+/** Release 0.5.0 uses the key `progress` for other fields. Each release takes the other's answer as "nothing is known". */
 const sendersResponse = z.object({
-  progress: z
-    .object({
-      sentMs: z.number(),
-      idleMs: z.number(),
-      pauseMs: z.number(),
-      backlogMs: z.number().optional(),
-      owedMs: z.number().optional(),
-    })
-    .optional(),
+  stored: z.object({ sentMs: z.number(), idleMs: z.number() }).optional(),
 });
 
 function tenantInBody<Tenant>(schema: z.ZodType<{ tenant?: Tenant }>): RequestCodec<[Tenant]> {
@@ -84,8 +78,8 @@ export const SENDERS_CALLS: Calls<Senders> = {
     ...LIMITS,
     request: tenantInBody(z.object({ tenant: z.string() })),
     response: jsonResponse<SenderProgress | undefined>(
-      sendersResponse.transform(({ progress }) => progress),
-      (progress) => ({ progress }),
+      sendersResponse.transform(({ stored }) => stored),
+      (stored) => ({ stored }),
     ),
   },
 };

@@ -98,7 +98,6 @@ async function runMuninn(cases: readonly Case[]): Promise<MatrixResult[]> {
     assert.equal(response.status, 202, await response.text());
   }
   for (let timeMs = 0; timeMs <= END_MS; timeMs += INTERVAL_MS) {
-    // At an even pace, or recording would wait for a push that seems overdue.
     await clock.advance(timeMs - 1 - clock.nowMs());
     for (const { fileName, input } of cases) {
       const series = input.map(({ labels, values }) =>
