@@ -23,3 +23,11 @@ export const OTLP_PART = {
 } as const;
 
 export type OtlpPart = (typeof OTLP_PART)[keyof typeof OTLP_PART];
+
+export function isHiddenLabel(name: string): boolean {
+  return HIDDEN_LABELS.includes(name);
+}
+
+export function isStartsPart(value: string): boolean {
+  return value === OTLP_PART.deltaStarts || value === OTLP_PART.sharedStarts;
+}

@@ -16,6 +16,7 @@ import { Querier } from "./querier.ts";
 import { QueryThreads } from "./query-threads.ts";
 import { RemoteReader } from "./remote-read/remote-reader.ts";
 import { FederatedQueryable } from "./sources/federation.ts";
+import { JoinedParts } from "./sources/joined-parts.ts";
 import { mergedQueryable } from "./sources/merged-queryable.ts";
 import { permittedSeries } from "./sources/permitted-series.ts";
 
@@ -66,7 +67,7 @@ export class QuerierComponent {
     const source = permittedSeries(mergedQueryable(sources));
     const pairs = new PairTenants(limits, clock);
     const parts = {
-      queryable: new FederatedQueryable({ source, limits, clock }),
+      queryable: new JoinedParts(new FederatedQueryable({ source, limits, clock }), clock),
       queue: new QueryQueue(this.#options, { gate, clock, metrics: this.#metrics }),
       threads: this.#threads,
       limits: federatedLimits(pairs),

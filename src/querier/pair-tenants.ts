@@ -2,7 +2,6 @@
  * Finds the tenants whose series have a label of an HA pair, by what their reads return. Deduplication needs wider reads and no shards,
  * so the other tenants are spared it. A result does not depend on what is remembered here: a read that finds such a label is repeated.
  */
-import { Buffer } from "node:buffer";
 import type { Clock } from "../base/clock.ts";
 import { sparseLru } from "../base/sparse-lru.ts";
 import { compareText } from "../base/text-order.ts";
@@ -11,10 +10,10 @@ import { allReplicaLabels, PAIR_LABELS } from "../model/replica-labels.ts";
 import type { SelectorPlan } from "../promql/plan/reads.ts";
 import { tenantsOf } from "../query/tenants.ts";
 import type { SeriesLabels } from "../storage/encoded-series.ts";
+import { symbolsOfText } from "../storage/hidden-parts.ts";
 
 const TENANTS_MAX = 100_000;
 const REMEMBERED_MS = 10 * 60_000;
-const PAIR_NAMES = PAIR_LABELS.map((name) => Buffer.from(name));
 
 export class PairTenants implements LimitsSource {
   readonly #source: LimitsSource;
@@ -56,14 +55,6 @@ export function withPairLabels(selector: SelectorPlan): SelectorPlan {
 }
 
 /** A value with the same text counts too, which only costs time. */
-function hasPairLabel({ symbolBytes, symbolOffsets }: SeriesLabels): boolean {
-  const text = Buffer.from(symbolBytes.buffer, symbolBytes.byteOffset, symbolBytes.length);
-  return PAIR_NAMES.some((name) => {
-    if (!text.includes(name)) return false;
-    return symbolOffsets.some(
-      (at, symbol) =>
-        symbolOffsets[symbol + 1] === at + name.length &&
-        name.compare(text, at, at + name.length) === 0,
-    );
-  });
+function hasPairLabel(set: SeriesLabels): boolean {
+  return PAIR_LABELS.some((name) => symbolsOfText(set, name).length > 0);
 }

@@ -46,7 +46,7 @@ export function fetchAll<Selector>(
   return mapConcurrently(selectors, SELECTS_IN_FLIGHT_MAX, async (selector) => {
     const set = await select(selector);
     const sizeBytes = await budget.run(chunkBytesOf(set));
-    stats.fetchedSeries += set.seriesCount;
+    stats.fetchedSeries += set.visibleSeriesCount ?? set.seriesCount;
     stats.fetchedChunks += set.chunkByteLengths.length;
     stats.fetchedChunkBytes += sizeBytes;
     checkFetched(stats, limits);

@@ -2,6 +2,7 @@
 import type { Labels } from "../model/labels.ts";
 import type { Matcher } from "../model/matchers.ts";
 import type { Sample } from "../promql/engine/result-vector.ts";
+import type { EncodedSeriesSet } from "../storage/encoded-series.ts";
 import type { QueryStats } from "./stats.ts";
 
 export interface VectorRequest {
@@ -49,4 +50,21 @@ export interface VectorService {
     signal: AbortSignal,
     stats?: QueryStats,
   ): Promise<VectorResult>;
+}
+
+export interface StoredSeriesRequest {
+  readonly matchers: readonly Matcher[];
+  /** Both bounds are inclusive. */
+  readonly minTimeMs: number;
+  readonly maxTimeMs: number;
+}
+
+/** No route leads here, because the series have their hidden labels. */
+export interface StoredSeriesService {
+  /** Each revision is a series of its own, and replicas are not deduplicated. A warning means that samples may be missing. */
+  storedSeries(
+    tenant: string,
+    request: StoredSeriesRequest,
+    signal: AbortSignal,
+  ): Promise<EncodedSeriesSet>;
 }

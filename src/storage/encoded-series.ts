@@ -31,6 +31,8 @@ export interface EncodedSeriesSet {
   readonly data: Uint8Array;
   /** The SeriesId of each series, which stands for all its labels. Only between ingesters and the merge of their results. */
   readonly seriesIds?: Uint8Array;
+  /** It is set where several of the series are OTLP parts of one (hidden-parts.ts). Limits and statistics count this. */
+  readonly visibleSeriesCount?: number;
   /** What whoever reads the answer has to know: why it may be incomplete. */
   readonly warnings?: readonly string[];
 }

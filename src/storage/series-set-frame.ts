@@ -40,7 +40,10 @@ interface Counts {
   readonly hasIds: boolean;
 }
 
-type ColumnName = Exclude<keyof EncodedSeriesSet, "seriesCount" | "warnings">;
+type ColumnName = Exclude<
+  keyof EncodedSeriesSet,
+  "seriesCount" | "visibleSeriesCount" | "warnings"
+>;
 
 interface Column {
   readonly name: ColumnName;

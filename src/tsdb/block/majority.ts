@@ -17,8 +17,8 @@ import { chunksOf } from "./series-chunks.ts";
 /** Called for each run of chunks in which copies differ. `isTied`: no value has the most copies at some time. */
 export type OnConflict = (isTied: boolean, span: TimeRange) => void;
 
-interface Run {
-  readonly chunks: EncodedChunk[];
+interface Run<Chunk = EncodedChunk> {
+  readonly chunks: Chunk[];
   readonly minTimeMs: number;
   maxTimeMs: number;
 }
@@ -51,8 +51,10 @@ export function byMajority(range: TimeRange = ALL_TIME, onConflict?: OnConflict)
   };
 }
 
-function overlappingRuns(chunks: readonly EncodedChunk[]): Run[] {
-  const runs: Run[] = [];
+export function overlappingRuns<Chunk extends EncodedChunk>(
+  chunks: readonly Chunk[],
+): Run<Chunk>[] {
+  const runs: Run<Chunk>[] = [];
   for (const chunk of chunks) {
     const [last, { minTimeMs, maxTimeMs }] = [runs.at(-1), chunk];
     if (last !== undefined && minTimeMs <= last.maxTimeMs) {
@@ -90,15 +92,10 @@ function decide(
   if (winners.size === 0) return undefined;
   codec ??= new SampleCodec();
   const sorted = voters.flat().sort((left, right) => left.minTimeMs - right.minTimeMs);
-  return codec.encode(codec.decodePreferring(sorted, winners)).map(({ bytes, ...chunk }) => ({
-    ...chunk,
-    data: bytes.slice(),
-    offset: 0,
-    length: bytes.length,
-  }));
+  return codec.encodeCopies(codec.decodePreferring(sorted, winners));
 }
 
-function hasSamples({ encoding }: EncodedChunk): boolean {
+export function hasSamples({ encoding }: EncodedChunk): boolean {
   return isSampleEncoding(encoding) || encoding === CHUNK_ENCODING.raw;
 }
 

@@ -86,6 +86,28 @@ export class SampleCodec {
     return samplesOfRows(distinctRows(rows));
   }
 
+  /** As `decode` for each layer. At one timestamp the later layer wins, whatever the ranks. */
+  decodeLayers(layers: readonly (readonly EncodedChunk[])[]): Samples {
+    if (!layers.flat().some(({ encoding }) => isHistogramEncoding(encoding))) {
+      const none: Columns = { times: new Float64Array(0), values: new Float64Array(0) };
+      return layers.reduce((below, layer) => overlaid(below, this.#kernel.decode(layer)), none);
+    }
+    const rows = layers
+      .flatMap((layer) => distinctRows(layer.flatMap((chunk) => this.#rowsOf(chunk))))
+      .sort((a, b) => a.timeMs - b.timeMs);
+    return samplesOfRows(rows.filter(({ timeMs }, at) => rows[at + 1]?.timeMs !== timeMs));
+  }
+
+  /** As `encode`, but the chunks stay valid. */
+  encodeCopies(samples: Samples): EncodedChunk[] {
+    return this.encode(samples).map(({ bytes, ...chunk }) => ({
+      ...chunk,
+      data: bytes.slice(),
+      offset: 0,
+      length: bytes.length,
+    }));
+  }
+
   /** The histogram encoder finds counter resets by comparing neighbours, and begins a chunk at each. */
   encode({ times, values, histograms }: Samples): TypedChunk[] {
     if (histograms === undefined) return this.#encodeFloats({ times, values });
@@ -194,6 +216,26 @@ function samplesOfRows(rows: readonly Row[]): Samples {
     offsets[i + 1] = messages.length;
   });
   return { times, values, histograms: { offsets, bytes: messages.written } };
+}
+
+/** Values are copied as bits, because a number may not keep those of a stale marker. */
+function overlaid(below: Columns, above: Columns): Columns {
+  const times = new Float64Array(below.times.length + above.times.length);
+  const bits = new BigInt64Array(times.length);
+  const [belowBits, aboveBits] = [bitsOf(below), bitsOf(above)];
+  let count = 0;
+  for (let low = 0, high = 0; low < belowBits.length || high < aboveBits.length; count++) {
+    const lowMs = low < belowBits.length ? (below.times[low] as number) : Infinity;
+    const highMs = high < aboveBits.length ? (above.times[high] as number) : Infinity;
+    times[count] = Math.min(lowMs, highMs);
+    bits[count] = highMs <= lowMs ? (aboveBits[high++] as bigint) : (belowBits[low] as bigint);
+    if (lowMs <= highMs) low++;
+  }
+  return { times: times.subarray(0, count), values: new Float64Array(bits.buffer, 0, count) };
+}
+
+function bitsOf({ values }: Columns): BigInt64Array {
+  return new BigInt64Array(values.buffer, values.byteOffset, values.length);
 }
 
 type SampleTest = (samples: Samples, index: number) => boolean;
