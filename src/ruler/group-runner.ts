@@ -1,5 +1,5 @@
 /**
- * Runs one group while this ruler owns it (docs/rules/failures.md).
+ * Runs one group while this ruler owns it, by performing the actions that next-action.ts chooses.
  *
  * A group's state is a cursor, the last completed evaluation time, plus its alerts. For each time, in
  * order: query, write, store changed alerts, notify. Any owner resumes from the cursor. Repeating a
@@ -10,25 +10,35 @@ import type { Logger } from "../base/logger.ts";
 import type { ProcessMemory } from "../base/process-memory.ts";
 import type { GroupProgress } from "../rpc/ruler.ts";
 import { Announcer } from "./announcer.ts";
-import { CatchUp, type CatchUpOptions } from "./catch-up.ts";
+import { type CatchUpOptions, gapOf, type Skip, skipAlerts } from "./catch-up.ts";
 import { mapAlerts } from "./eval/alerts.ts";
-import { type Failure, GroupEvaluator } from "./eval/group-evaluator.ts";
+import { GroupEvaluator } from "./eval/group-evaluator.ts";
 import type { RuleIo } from "./eval/rule-io.ts";
 import { GroupReport } from "./group-report.ts";
 import { type Found, GroupState, movedCursorMs } from "./group-state.ts";
-import { INPUT_POLL_MS, type Inputs } from "./inputs.ts";
+import type { Inputs } from "./inputs.ts";
 import type { GroupCounts, TenantMetrics } from "./metrics.ts";
+import {
+  type Facts,
+  isAnnounced,
+  LATE_MS,
+  next,
+  POLL_MS,
+  RETRY_MS,
+  type Wait,
+} from "./next-action.ts";
 import type { Notifier } from "./notify/types.ts";
 import type { Outages } from "./outages.ts";
 import { type OutboxOptions, RESOLVED_KEPT_MS } from "./outbox.ts";
 import type { PauseWatch } from "./pause-watch.ts";
 import { evaluationTimeMs, type GroupPlan, nextTimeMs } from "./plan.ts";
 import { ProvisionalAlerts } from "./provisional-alerts.ts";
+import { after, FIRST_STATE, type RunnerEvent, type RunnerState } from "./runner-state.ts";
 import type { Senders } from "./senders.ts";
 import { Sleeper } from "./sleeper.ts";
 import type { TemplateLinks } from "./source-link.ts";
 import type { StaleSeries } from "./stale-series.ts";
-import { CLOCK_AHEAD_MS_MAX, type Progress } from "./store/state-format.ts";
+import type { Progress } from "./store/state-format.ts";
 import type { StateStore } from "./store/state-store.ts";
 
 export interface RunnerOptions extends CatchUpOptions, OutboxOptions, TemplateLinks {}
@@ -65,15 +75,6 @@ export interface RunnerDependencies {
 
 /** How long a new owner tries to read the stored state before it runs without it. */
 const STATE_WAIT_MS = 30_000;
-/** How long a rule is retried while storage works for other queries. Then the rule misses that evaluation. */
-const RETRY_BUDGET_MS = 15_000;
-const RETRY_MS = 1_000;
-/** How often storage and the stored state are checked during an outage. */
-const POLL_MS = 5_000;
-/** A group that starts an evaluation this late may have inputs that are late too. */
-const LATE_MS = 15_000;
-/** For this long after an outage a group checks its inputs, which may still be catching up. */
-const RECOVERY_MS = 2 * 60_000;
 /** The longest sleep. Timers run on the monotonic clock, and the wall clock may be set meanwhile. */
 const SLEEP_MS_MAX = 60_000;
 /** How often an idle group advances its cursor. The cursor's age tells the next start how long no ruler ran. */
@@ -86,25 +87,22 @@ export class GroupRunner {
   readonly ended: Promise<void>;
   /** Why the group is not being evaluated, as shown in the API. */
   wait: string | undefined;
+  readonly #options: RunnerOptions;
   readonly #deps: RunnerDependencies;
   readonly #stopped = new AbortController();
   readonly #report: GroupReport;
-  readonly #state: GroupState;
+  readonly #stored: GroupState;
   readonly #provisional: ProvisionalAlerts;
   readonly #announcer: Announcer;
   readonly #sleeper: Sleeper;
-  readonly #catchUp: CatchUp;
   #plan: GroupPlan;
   /** Every time up to this one is evaluated or given up. Undefined until the state is read. */
   #cursorMs: number | undefined;
   /** The cursor that was last read from the bucket. */
   #takenAtMs = -Infinity;
-  /** True until the first evaluation after a takeover, or after a gap in an input. */
-  #isResuming = true;
-  /** The storage failure that holds up the next evaluation. `sinceMs` is the monotonic time from which the probe has succeeded. */
-  #failure: (Failure & { sinceMs: number; isReported?: true }) | undefined;
-  /** True if another ruler may have run the group while this one was paused or cut off. */
-  #isOutdated = false;
+  #state: RunnerState = FIRST_STATE;
+  /** The last long run of skipped evaluations. */
+  #gap: GroupProgress["gap"];
   #pauses: number;
 
   constructor(
@@ -115,6 +113,7 @@ export class GroupRunner {
   ) {
     const { io, clock, memory } = deps;
     this.#plan = plan;
+    this.#options = options;
     this.#deps = deps;
     this.#pauses = deps.pauses.check();
     this.#report = new GroupReport(plan, deps);
@@ -135,12 +134,11 @@ export class GroupRunner {
         onMissed(timeMs);
       },
     });
-    this.#state = new GroupState(this.evaluator, deps.state, clock);
+    this.#stored = new GroupState(this.evaluator, deps.state, clock);
     this.#provisional = new ProvisionalAlerts(this.evaluator, options, deps);
     const takeNewerAlerts = (): Promise<boolean> => this.#takeNewerAlerts();
     this.#announcer = new Announcer(this.#provisional, options, { ...deps, takeNewerAlerts });
     this.#sleeper = new Sleeper(clock, this.#stopped.signal);
-    this.#catchUp = new CatchUp(options, clock);
     this.ended = this.#run(progress).catch((error: unknown) => {
       if (!this.#stopped.signal.aborted) throw error;
     });
@@ -177,13 +175,13 @@ export class GroupRunner {
   /** Stops the runner for a shutdown, and advances an idle group's cursor to the present. */
   shutDown(): Promise<void> {
     const nowMs = this.#renewedMs();
-    if (nowMs !== undefined) this.#state.saveCursor(nowMs);
+    if (nowMs !== undefined) this.#stored.saveCursor(nowMs);
     return this.stop();
   }
 
   /** Stops the runner for a new owner. If the alerts are stored, queued notifications are dropped, as they could arrive out of order. */
   handOver(): Promise<void> {
-    if (this.#state.isSaved) this.#announcer.withdraw();
+    if (this.#stored.isSaved) this.#announcer.withdraw();
     return this.stop();
   }
 
@@ -195,7 +193,7 @@ export class GroupRunner {
       id: plan.stored.id,
       ruleNames: plan.rules.map(({ name }) => name),
       owedMs: nextTimeMs(plan, this.#cursorMs),
-      gap: this.#catchUp.gap,
+      gap: this.#gap,
     };
   }
 
@@ -225,7 +223,7 @@ export class GroupRunner {
       await this.#sleeper.sleep(Math.min(leftMs(), RETRY_MS))
     ) {
       progress ??= await this.#sleeper.within(leftMs(), recentProgress());
-      const alerts = progress && (await this.#state.readAlerts(signal, leftMs()));
+      const alerts = progress && (await this.#stored.readAlerts(signal, leftMs()));
       if (alerts !== undefined) return { progress, alerts };
     }
     return { progress, alerts: undefined };
@@ -233,11 +231,10 @@ export class GroupRunner {
 
   #resume(found: Found, ownedMs: number): void {
     const { plan, rules } = this.evaluator;
-    const storedMs = this.#state.resume(found, ownedMs);
+    const storedMs = this.#stored.resume(found, ownedMs);
     this.#cursorMs = this.#takenAtMs = storedMs ?? ownedMs;
     this.#deps.history?.onResume(plan, this.#cursorMs, storedMs);
-    this.#failure = undefined;
-    this.#isResuming = true;
+    this.#note({ kind: "resumed" });
     this.#provisional.drop();
     this.#announcer.update();
     // A catch-up may end the stored alerts, so they are repeated only if it takes a while.
@@ -245,7 +242,7 @@ export class GroupRunner {
       this.#announcer.repeatAfter(POLL_MS);
     else this.#announcer.notify();
     if (storedMs !== undefined) return;
-    this.#state.saveCursor(ownedMs);
+    this.#stored.saveCursor(ownedMs);
     // `absent` must not fire for times before a new tenant's first sample.
     const createdMs = Math.min(ownedMs, plan.stored.createdAtMs ?? ownedMs);
     for (const one of rules)
@@ -253,63 +250,101 @@ export class GroupRunner {
         one.doneMs = createdMs + Math.min(plan.offsetMs, plan.lookbackMs) - 1;
   }
 
-  /** Does the next thing that the group has to do. */
-  async #step(): Promise<void> {
-    const { clock, areRulesOutdated } = this.#deps;
+  /** Does the next thing that the group has to do. `asked` has the facts that this step has asked for so far. */
+  async #step(
+    asked: Pick<Facts, "isStorageUp" | "inputs"> = {},
+    startMs: number = this.#deps.clock.monotonicMs(),
+  ): Promise<void> {
+    if (this.#stopped.signal.aborted) return;
     this.#checkPause();
-    if (this.#isOutdated && areRulesOutdated()) return await this.#sleeper.sleep(INPUT_POLL_MS);
-    const cursorMs = this.#applyPlan();
-    if (this.#isOutdated) return await this.#refresh(cursorMs);
-    const timeMs = nextTimeMs(this.evaluator.plan, cursorMs);
-    if (timeMs > clock.nowMs()) return await this.#idle(cursorMs, timeMs);
-    this.wait = await this.#waitForStorage(timeMs);
-    if (this.wait === undefined && (await this.#isReady(timeMs))) await this.#evaluate(timeMs);
-    else await this.#announcer.checkSamples();
+    const facts = { ...this.#facts(), ...asked };
+    const action = next(this.#state, facts);
+    switch (action.do) {
+      case "probe":
+        return this.#step({ ...asked, isStorageUp: await this.#probe(action.timeMs) }, startMs);
+      case "ask-inputs":
+        return this.#step({ ...asked, inputs: await this.#deps.inputs.of(facts.plan) }, startMs);
+      case "rewind":
+        return this.#rewind(facts.nowMs);
+      case "apply-edit":
+        return this.#applyEdit(facts.cursorMs, facts.nowMs);
+      case "reload":
+        return this.#reload(facts.cursorMs);
+      case "idle":
+        return this.#idle(facts.cursorMs, action.timeMs);
+      case "skip":
+        return this.#skip(action);
+      case "evaluate":
+        return this.#evaluate(action.timeMs, action.mayMiss);
+      case "evaluate-alerts":
+        await this.#alertUnwritten(action.failedAtMs);
+        return this.#wait(action, startMs);
+      case "wait":
+        if (action.reason !== "rules") this.#provisional.pause();
+        return this.#wait(action, startMs);
+    }
   }
 
-  #checkPause(): void {
+  #facts(): Facts {
+    const { clock, outages, areRulesOutdated } = this.#deps;
+    return {
+      options: this.#options,
+      plan: this.evaluator.plan,
+      isEdited: this.evaluator.plan !== this.#plan,
+      areRulesOutdated: areRulesOutdated(),
+      cursorMs: this.#cursorMs ?? clock.nowMs(),
+      nowMs: clock.nowMs(),
+      monotonicMs: clock.monotonicMs(),
+      backlogMs: this.#backlogMs(),
+      failedAtMs: outages.failedAtMs(this.#tenants),
+    };
+  }
+
+  #note(event: RunnerEvent): void {
+    this.#state = after(this.#state, event);
+  }
+
+  /** Returns whether another ruler may have run the group. */
+  #checkPause(): boolean {
     const pauses = this.#deps.pauses.check();
-    this.#isOutdated ||= pauses !== this.#pauses;
+    if (pauses !== this.#pauses) this.#note({ kind: "suspected" });
     this.#pauses = pauses;
+    return this.#state.kind === "outdated";
   }
 
-  /** Follows edits and a clock that was set back. Returns the cursor. */
-  #applyPlan(): number {
-    const { evaluator } = this;
-    const { clock, staleSeries } = this.#deps;
-    const [before, nowMs] = [evaluator.plan, clock.nowMs()];
-    let cursorMs = this.#cursorMs ?? nowMs;
-    if (cursorMs > nowMs + CLOCK_AHEAD_MS_MAX) {
-      cursorMs = this.#takenAtMs = nowMs;
-      for (const one of evaluator.rules) {
-        one.doneMs = one.writtenMs = -Infinity;
-        one.alertsAtMs = Math.min(one.alertsAtMs, nowMs);
-      }
-      this.#provisional.drop();
+  /** Follows a clock that was set back. */
+  #rewind(nowMs: number): void {
+    this.#cursorMs = this.#takenAtMs = nowMs;
+    for (const one of this.evaluator.rules) {
+      one.doneMs = one.writtenMs = -Infinity;
+      one.alertsAtMs = Math.min(one.alertsAtMs, nowMs);
     }
-    if (before !== this.#plan) {
-      this.#deps.history?.onEdit(before, this.#plan, cursorMs);
-      const { removed, edited } = evaluator.update(this.#plan);
-      this.#provisional.update();
-      for (const state of removed) staleSeries.onEdit(before, state, state.rule);
-      for (const [state, was] of edited) staleSeries.onEdit(before, state, was, state.rule);
-      const movedMs = movedCursorMs({ ...before, timeMs: cursorMs }, this.#plan, nowMs);
-      for (const one of evaluator.rules)
-        if (one.rule.kind === "record" && movedMs < cursorMs) one.doneMs = -Infinity;
-      cursorMs = movedMs;
-      this.#state.noteEdit();
-      this.#state.saveCursor(cursorMs);
-      if (before.intervalMs < this.#plan.intervalMs) this.#announcer.notify();
-    }
-    return (this.#cursorMs = cursorMs);
+    this.#provisional.drop();
+  }
+
+  #applyEdit(cursorMs: number, nowMs: number): void {
+    const { history, staleSeries } = this.#deps;
+    const before = this.evaluator.plan;
+    history?.onEdit(before, this.#plan, cursorMs);
+    const { removed, edited } = this.evaluator.update(this.#plan);
+    this.#provisional.update();
+    for (const state of removed) staleSeries.onEdit(before, state, state.rule);
+    for (const [state, was] of edited) staleSeries.onEdit(before, state, was, state.rule);
+    const movedMs = movedCursorMs({ ...before, timeMs: cursorMs }, this.#plan, nowMs);
+    for (const one of this.evaluator.rules)
+      if (one.rule.kind === "record" && movedMs < cursorMs) one.doneMs = -Infinity;
+    this.#cursorMs = movedMs;
+    this.#stored.noteEdit();
+    this.#stored.saveCursor(movedMs);
+    if (before.intervalMs < this.#plan.intervalMs) this.#announcer.notify();
   }
 
   async #idle(cursorMs: number, nextMs: number): Promise<void> {
     const { clock } = this.#deps;
     this.wait = undefined;
     if (clock.nowMs() - cursorMs > RENEW_MS) this.#cursorMs = this.#renewedMs() ?? cursorMs;
-    if (this.#cursorMs !== cursorMs || !this.#state.isSaved)
-      await this.#state.save(this.#cursorMs ?? cursorMs, this.#stopped.signal);
+    if (this.#cursorMs !== cursorMs || !this.#stored.isSaved)
+      await this.#stored.save(this.#cursorMs ?? cursorMs, this.#stopped.signal);
     if (this.evaluator.plan === this.#plan)
       await this.#sleeper.sleep(Math.min(nextMs - clock.nowMs(), SLEEP_MS_MAX));
   }
@@ -319,7 +354,7 @@ export class GroupRunner {
     const nowMs = this.#deps.clock.nowMs();
     const cursorMs = this.#cursorMs ?? Infinity;
     const isIdle = cursorMs + LATE_MS < nowMs && nowMs < nextTimeMs(this.evaluator.plan, cursorMs);
-    return isIdle && this.#senderWaitMs() <= 0 ? nowMs : undefined;
+    return isIdle && this.#backlogMs() <= 0 ? nowMs : undefined;
   }
 
   get #tenants(): string[] {
@@ -327,123 +362,92 @@ export class GroupRunner {
     return [tenant, ...group.sourceTenants];
   }
 
-  #senderWaitMs(): number {
+  #backlogMs(): number {
     return this.#deps.outages.waitMs(this.#tenants, this.#takenAtMs);
   }
 
-  /** Sleeps and returns the reason while storage is down or senders deliver their backlog. */
-  async #waitForStorage(timeMs: number): Promise<string | undefined> {
+  async #probe(timeMs: number): Promise<boolean> {
     const { clock, outages } = this.#deps;
-    const failure = this.#failure;
     const lateMs = clock.nowMs() - timeMs;
-    const isDown =
-      failure !== undefined && !(await this.evaluator.isStorageUp(this.#stopped.signal));
-    if (isDown) outages.noteFailure(this.#plan.stored.tenant, lateMs);
-    const waitMs = this.#senderWaitMs();
-    const waits = isDown || waitMs > 0;
-    const failedAtMs = waits ? outages.failedAtMs(this.#tenants) : undefined;
-    if (failedAtMs === undefined) this.#provisional.pause();
-    else await this.#alertUnwritten(failedAtMs);
-    if (!waits) return undefined;
-    if (failure !== undefined) {
-      failure.sinceMs = Infinity;
-      // A failure that a retry repairs at once is not shown.
-      if (lateMs > RETRY_BUDGET_MS && failure.isReported === undefined) {
-        failure.isReported = true;
-        failure.state.last = failure.outcome;
-        this.#report.onRule(failure.state, "operator");
-      }
+    const isUp = await this.evaluator.isStorageUp(this.#stopped.signal);
+    if (!isUp) outages.noteFailure(this.#plan.stored.tenant, lateMs);
+    return isUp;
+  }
+
+  async #wait({ reason, text, forMs, show, suspects }: Wait, startMs: number): Promise<void> {
+    this.wait = text;
+    if (show !== undefined) {
+      show.state.last = show.outcome;
+      this.#report.onRule(show.state, "operator");
     }
-    this.#catchUp.interruptWait();
-    const pollMs = lateMs < RETRY_BUDGET_MS ? RETRY_MS : POLL_MS;
-    await this.#sleeper.sleep(isDown ? pollMs : Math.min(Math.ceil(waitMs), pollMs));
-    // Check the stored state afterwards: this ruler may be the one that is cut off.
-    this.#isOutdated ||= lateMs > RETRY_MS * 4;
-    return isDown
-      ? "the group waits for storage to answer in full, and then makes up its evaluations"
-      : "the group waits until an outage is over and senders have delivered their backlog";
+    await this.#sleeper.sleep(forMs);
+    if (reason === "rules") return;
+    const durationMs = this.#deps.clock.monotonicMs() - startMs;
+    if (reason === "inputs") this.#note({ kind: "waited-for-inputs", durationMs });
+    else this.#note({ kind: "waited-for-outage", hasShownFailure: show !== undefined });
+    if (suspects) this.#note({ kind: "suspected" });
+    await this.#announcer.checkSamples();
   }
 
   /** Evaluates and sends provisional alerts, if storage can be read. */
   async #alertUnwritten(failedAtMs: number): Promise<void> {
-    if (!this.#state.hasAlertingRules) return;
+    if (!this.#stored.hasAlertingRules) return;
     const { signal } = this.#stopped;
     if (!(await this.#provisional.advance(this.#cursorMs ?? 0, failedAtMs, signal))) return;
     await this.#announcer.checkSamples();
     const isOvertaken = await this.#takeNewerAlerts();
-    this.#checkPause();
     this.#announcer.update();
-    if (!this.#isOutdated) this.#announcer.notify(isOvertaken ? "firing" : "all");
+    if (!this.#checkPause()) this.#announcer.notify(isOvertaken ? "firing" : "all");
   }
 
-  /** Reports whether the evaluation at `timeMs` can run. Otherwise it has skipped times, or waited for inputs. */
-  async #isReady(timeMs: number): Promise<boolean> {
-    const { clock, inputs: groups } = this.#deps;
+  #skip(skip: Skip): void {
+    const { clock, history } = this.#deps;
     const { plan } = this.evaluator;
-    const oldestMs = this.#catchUp.oldestMs(plan);
-    if (timeMs < oldestMs) return this.#skip(timeMs, oldestMs);
-    const isLate = clock.nowMs() - timeMs > Math.min(LATE_MS, plan.intervalMs);
-    if (!isLate && !this.#isResuming && this.#senderWaitMs() < -RECOVERY_MS) return true;
-    const inputs = await groups.of(plan);
-    if (this.#catchUp.waitsFor(inputs, plan, timeMs, isLate)) {
-      this.wait = "the group waits for the rule groups that it reads to catch up";
-      await this.#sleeper.sleep(INPUT_POLL_MS);
-      return false;
-    }
-    const firstMs = this.#catchUp.afterGaps(inputs, plan, timeMs);
-    this.#isResuming ||= firstMs > timeMs;
-    return firstMs <= timeMs || this.#skip(timeMs, firstMs);
-  }
-
-  /** Skips the evaluations from `fromMs` to before `toMs`. */
-  #skip(fromMs: number, toMs: number): false {
-    const { plan } = this.evaluator;
-    this.#catchUp.skip(this.evaluator, fromMs, toMs);
-    this.#deps.history?.onMissed(plan, fromMs, toMs - plan.intervalMs);
+    const { fromMs, toMs } = skip;
+    const gap = gapOf(plan, skip, this.#gap);
+    this.#gap = gap ?? this.#gap;
+    const leavesGap = gap !== undefined;
+    skipAlerts(this.evaluator, { ...skip, leavesGap }, this.#options, clock.nowMs());
+    history?.onMissed(plan, fromMs, toMs - plan.intervalMs);
     this.#report.onSkip(fromMs, (toMs - fromMs) / plan.intervalMs);
     this.#cursorMs = toMs - plan.intervalMs;
-    return false;
+    this.#note({ kind: "skipped" });
   }
 
-  async #evaluate(timeMs: number): Promise<void> {
-    const { clock } = this.#deps;
+  async #evaluate(timeMs: number, mayMiss: boolean): Promise<void> {
+    const { clock, outages } = this.#deps;
     const { signal } = this.#stopped;
     const { plan } = this.evaluator;
     const startMs = clock.monotonicMs();
     const isLate = timeMs < evaluationTimeMs(plan, clock.nowMs());
-    const sinceMs = Math.min(this.#failure?.sinceMs ?? startMs, startMs);
-    const mayMiss = startMs - sinceMs >= RETRY_BUDGET_MS;
-    const absentMs = this.#deps.outages.absentForMs(timeMs, this.#takenAtMs);
+    const absentMs = outages.absentForMs(timeMs, this.#takenAtMs);
+    this.wait = undefined;
+    this.#provisional.pause();
     if (absentMs > 2 * LATE_MS)
       for (const one of this.evaluator.rules) one.beforeDowntime ??= one.alerts.active;
     const failure = await this.evaluator.evaluate({ timeMs, signal, mayMiss });
-    this.#failure = failure && { ...this.#failure, ...failure, sinceMs };
-    if (failure !== undefined) return await this.#sleeper.sleep(RETRY_MS);
+    if (failure !== undefined) {
+      this.#note({ kind: "failed", failure, startMs });
+      return await this.#sleeper.sleep(RETRY_MS);
+    }
     this.#cursorMs = timeMs;
-    const durationMs = clock.monotonicMs() - startMs;
-    const lateMs = clock.nowMs() - timeMs;
-    this.#checkPause();
-    this.#isResuming = false;
-    this.#catchUp.noteEvaluation(this.#isOutdated ? 0 : durationMs, lateMs < plan.intervalMs);
+    const [durationMs, lateMs] = [clock.monotonicMs() - startMs, clock.nowMs() - timeMs];
+    const isOutdated = this.#checkPause();
+    this.#note({ kind: "evaluated", durationMs, isOnTime: lateMs < plan.intervalMs });
     this.#report.onEvaluation(timeMs, durationMs, isLate);
-    // Notify only of the present, or a catch-up would page for alerts that are over. A slow group counts as present.
-    const isPresent =
-      !isLate || (2 * durationMs > plan.intervalMs && lateMs - durationMs < RECOVERY_MS);
-    if (this.#isOutdated) return;
-    // Hold back results for a time when this process was down: senders may have been down too.
-    const isDoubtful = absentMs > RECOVERY_MS && plan.intervalMs <= plan.lookbackMs;
-    if (isPresent && !isDoubtful) return await this.#publish(timeMs);
-    this.#state.saveCursor(timeMs);
+    if (isOutdated) return;
+    if (isAnnounced(plan, { isLate, durationMs, lateMs, absentMs }))
+      return await this.#publish(timeMs);
+    this.#stored.saveCursor(timeMs);
     // Yield, because rules that fail at once do no I/O and a catch-up would block the thread.
     await this.#sleeper.sleep(0);
   }
 
   async #publish(cursorMs: number): Promise<void> {
     this.#provisional.settle(cursorMs);
-    await this.#state.save(cursorMs, this.#stopped.signal);
+    await this.#stored.save(cursorMs, this.#stopped.signal);
     await this.#announcer.checkSamples();
-    this.#checkPause();
-    if (this.#isOutdated || !this.#state.hasAlertingRules) return;
+    if (this.#checkPause() || !this.#stored.hasAlertingRules) return;
     this.#announcer.update();
     this.#announcer.notify();
     // Drop old resolved alerts only after notifying, since a long catch-up may have resolved them before they were sent.
@@ -459,25 +463,25 @@ export class GroupRunner {
 
   /** Takes the stored alerts if another ruler has come further. Returns whether it has. */
   async #takeNewerAlerts(): Promise<boolean> {
-    const stored = await this.#state.readAlerts(this.#stopped.signal, POLL_MS);
-    const isNewer = this.#state.takeNewerAlerts(stored?.state, this.#cursorMs ?? 0);
+    const stored = await this.#stored.readAlerts(this.#stopped.signal, POLL_MS);
+    const isNewer = this.#stored.takeNewerAlerts(stored?.state, this.#cursorMs ?? 0);
     if (isNewer) this.#provisional.drop();
     return isNewer;
   }
 
   /** Continues from the stored state if another ruler has come further. */
-  async #refresh(cursorMs: number): Promise<void> {
+  async #reload(cursorMs: number): Promise<void> {
     const { clock, recentProgress } = this.#deps;
     const { signal } = this.#stopped;
     const { plan } = this.evaluator;
     const nextMs = nextTimeMs(plan, cursorMs);
-    this.#isOutdated = false;
+    this.#note({ kind: "reloading" });
     // No other ruler can be further, but the pause may have come between an evaluation and its notifications.
     if (nextMs > clock.nowMs()) return await this.#publish(cursorMs);
     const progress = await this.#sleeper.within(POLL_MS, recentProgress());
     const cursor = progress?.get(plan.stored.id);
     if (cursor === undefined || movedCursorMs(cursor, plan, cursor.timeMs) < nextMs) return;
-    const alerts = await this.#state.readAlerts(signal, POLL_MS);
+    const alerts = await this.#stored.readAlerts(signal, POLL_MS);
     if (alerts !== undefined) this.#resume({ progress, alerts }, clock.nowMs());
   }
 }
