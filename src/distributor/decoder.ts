@@ -46,6 +46,7 @@ interface Request {
   readonly memoryBytes: number;
   readonly extraLabels?: ExtraLabels | undefined;
   readonly summedBytes?: number | undefined;
+  readonly hasOtlpParts?: boolean | undefined;
 }
 
 /** Of the capacity: what the table of known series leaves free. It learns a series before an ingester can refuse it. */
@@ -101,6 +102,7 @@ export class Decoder {
       format,
       extraLabels,
       summedBytes,
+      hasOtlpParts: request.hasOtlpParts,
     });
     const decoded = (
       rows: IntakeRows,
@@ -109,7 +111,15 @@ export class Decoder {
     ): Promise<PushOutcome> => {
       const { counts, problems, rejections, exemplarsAndMetadata, latestTimeMs } = rows;
       const ha = rows.ha && { numbers: rows.ha.numbers.slice(), pairs: rows.ha.pairs };
-      const report = { counts, problems, rejections, exemplarsAndMetadata, latestTimeMs, ha };
+      const report = {
+        counts,
+        problems,
+        rejections,
+        exemplarsAndMetadata,
+        latestTimeMs,
+        ha,
+        startRows: rows.startRows?.slice(),
+      };
       const merges = rows.origins && this.#mergeCheck(rows.origins, limits, extraLabels);
       return next({
         tenant,

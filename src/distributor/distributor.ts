@@ -46,6 +46,7 @@ import {
 } from "./push-result.ts";
 import { RateLimits, type RateLimitsDependencies } from "./rate-limits.ts";
 import { retryAfterSeconds } from "./retry-after.ts";
+import { oncePerPoint, startSamples } from "./start-rows.ts";
 import { type TenantState, Tenants } from "./tenants.ts";
 
 export interface DistributorDependencies
@@ -80,6 +81,8 @@ export interface PushContext {
   readonly extraLabels?: ExtraLabels | undefined;
   /** The body begins with this many bytes of totals, in which merged series are already added up. */
   readonly summedBytes?: number;
+  /** Only the translation of OTLP sets this, and only then may series have the hidden label `__otlp__`. */
+  readonly hasOtlpParts?: boolean;
 }
 
 export interface Rows {
@@ -213,7 +216,15 @@ export class Distributor {
       if (batched) await batched;
       const decode = (memoryBytes: number): PushOutcome | Promise<PushOutcome> =>
         this.#decoder.decode(
-          { tenant, body, format, memoryBytes, extraLabels, summedBytes },
+          {
+            tenant,
+            body,
+            format,
+            memoryBytes,
+            extraLabels,
+            summedBytes,
+            hasOtlpParts: context.hasOtlpParts,
+          },
           state,
           (push) => this.#decoded(push, state, context, body.length),
         );
@@ -257,10 +268,12 @@ export class Distributor {
     { retryAttempt, freeSamples }: PushContext,
     bodyBytes: number,
   ): Promise<PushOutcome> {
+    const starts = startSamples(intake, intake.kept);
+    const counted = starts === 0 ? intake : { ...intake, samples: intake.samples - starts };
     const outcome =
       (intake.ahead && this.#refuse("standby", 503, standbyText(intake.ahead), undefined)) ??
-      this.#rateLimits.checkSamples(intake, state, retryAttempt, freeSamples) ??
-      (await this.#append(intake, state));
+      this.#rateLimits.checkSamples(counted, state, retryAttempt, freeSamples) ??
+      (await this.#append(counted, state));
     if (outcome.status > 400) return outcome;
     if (this.#standbys?.keep(intake, bodyBytes) === false)
       return this.#refuse("instance-limit", 503, STANDBY_MEMORY_TEXT, undefined);
@@ -295,8 +308,8 @@ export class Distributor {
       for (const group of intake.groups) {
         if ((group.kept?.length ?? intake.batch.seriesCount) === 0) continue;
         const found = await this.#appendGroup(intake, group);
-        for (const one of group.flagged ? await this.#fillGaps(intake, found) : found)
-          rejected.push(one);
+        const left = group.flagged ? await this.#fillGaps(intake, found) : found;
+        for (const one of oncePerPoint(intake, left)) rejected.push(one);
       }
       stored = { rejected, exemplarsAndMetadata: NOTHING_STORED };
       countRejected(state.counts, rejected);

@@ -113,6 +113,11 @@ const PROBLEM_TEXTS: Readonly<Record<Exclude<RejectCode, HistogramCode>, Problem
       `received a series with the label '${cut(problem.labelName)}' more than once, series: '${problemSeriesText(problem)}'`,
       problem.code,
     ),
+  "label-reserved": (problem) =>
+    withId(
+      `received a series with the label '${problem.labelName}', which Muninn reserves; rename it in the sender, or in metric_relabel_configs, series: '${problemSeriesText(problem)}'`,
+      problem.code,
+    ),
   "too-far-in-future": (problem, limits) =>
     withLimit(
       `received a sample too far in the future, timestamp: ${timestampText(problem.timestampMs)}, metric: '${problemMetricText(problem)}'`,

@@ -26,6 +26,7 @@ import {
   STORED,
 } from "./push-outcome.ts";
 import { refusalsOf } from "./refusals.ts";
+import { startSamples } from "./start-rows.ts";
 
 export interface DecodedPush {
   readonly tenant: string;
@@ -45,6 +46,7 @@ export interface IntakeReport
     "counts" | "problems" | "rejections" | "exemplarsAndMetadata" | "latestTimeMs"
   > {
   readonly ha: IntakeRows["ha"];
+  readonly startRows?: Uint8Array | undefined;
 }
 
 export interface KeptRows {
@@ -117,7 +119,11 @@ export function countsOf(intake: Intake, { rejected, exemplarsAndMetadata }: Sto
   const { counts } = intake.report;
   const rejectedSamples = sum(rejected, ({ count }) => count);
   const accepted =
-    intake.batch.values.length + counts.droppedSamples - intake.refusedSamples - rejectedSamples;
+    intake.batch.values.length -
+    startSamples(intake) +
+    counts.droppedSamples -
+    intake.refusedSamples -
+    rejectedSamples;
   const rowHistograms = counts.rowHistograms - intake.refusedHistograms;
   const rejectedHistograms = sum(rejected, ({ histograms }) => histograms ?? 0);
   const histograms = Math.max(0, rowHistograms - rejectedHistograms) + counts.droppedHistograms;

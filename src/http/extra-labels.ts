@@ -1,6 +1,7 @@
 /** VictoriaMetrics' parameter `extra_label`, which a push sets on its series and a read must match. */
 import type { FastifyRequest } from "fastify";
 import { OpError } from "../base/errors.ts";
+import { isHiddenLabel } from "../model/hidden-labels.ts";
 import { urlParameters } from "./parameters.ts";
 
 type Pair = readonly [name: string, value: string];
@@ -30,6 +31,7 @@ export function extraLabelsOfWrite(request: FastifyRequest): readonly Pair[] | u
     // A gateway may put its parameter before or after a client's, so neither can win.
     if (labels.has(name)) throw invalid(pair, "another extra_label gives this label another value");
     if (name === "__name__") throw invalid(pair, "all metrics would get the same name");
+    if (isHiddenLabel(name)) throw invalid(pair, "Muninn reserves this label");
     labels.set(name, value);
     bytes += Buffer.byteLength(pair);
     if (labels.size > EXTRA_LABELS_MAX || bytes > EXTRA_LABEL_BYTES_MAX) {

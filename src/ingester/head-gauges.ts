@@ -10,7 +10,7 @@ export function* headGauges(tenants: Iterable<Pick<Tenant, "head">>): Work<HeadG
   for (const { head } of tenants) {
     yield;
     const { stats } = head;
-    sum.series += stats.seriesCount;
+    sum.series += stats.countedSeries;
     sum.symbolTableBytes += stats.symbolTableBytes;
     sum.headMemoryBytes += stats.memoryBytes;
     sum.pendingChunkBytes += head.files.pendingBytes;

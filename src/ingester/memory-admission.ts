@@ -197,7 +197,8 @@ export class MemoryAdmission {
     const keepSinceMs = clock.nowMs() - RESTING_MS;
     const census = await this.#slicer.budgetFor(user, undefined).run(head.census(keepSinceMs));
     const { headBytes, floorBytes } = account;
-    const restingBytes = headBytes * (1 - census.activeSeries / Math.max(1, head.seriesCount));
+    const restingBytes =
+      headBytes * (1 - census.activeSeries / Math.max(1, head.stats.countedSeries));
     const gains = (bytes: number, share: number): boolean =>
       bytes >= Math.max(GAIN_BYTES_MIN, share * headBytes);
     // Samples must not keep the room of small and new tenants.

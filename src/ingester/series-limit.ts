@@ -55,9 +55,11 @@ export class SeriesLimit {
   /** The tenant's limit, or what the instance with its `instanceSeries` has left if that is less. 0 is no limit. */
   headMax(tenant: Tenant, instanceSeries: number): number {
     const { maxSeries } = this.#deps.instanceLimits();
-    const own = this.#tenantMax(tenant);
+    const countedMax = this.#tenantMax(tenant);
+    const { seriesCount, countedSeries } = tenant.head.stats;
+    const own = countedMax && countedMax + seriesCount - countedSeries;
     if (maxSeries === 0) return own;
-    const left = Math.max(0, maxSeries - instanceSeries) + tenant.head.seriesCount;
+    const left = Math.max(0, maxSeries - instanceSeries) + seriesCount;
     // 0 would mean no limit; one series more than none does no harm.
     return Math.max(1, own === 0 ? left : Math.min(own, left));
   }

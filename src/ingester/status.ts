@@ -28,7 +28,8 @@ export interface TenantStatus {
 }
 
 export function statusOf({ name, head, storedSamples }: Tenant): TenantStatus {
-  return { tenant: name, storedSamples, ...head.stats };
+  const { countedSeries, ...stats } = head.stats;
+  return { tenant: name, storedSamples, ...stats, seriesCount: countedSeries };
 }
 
 export function notRunningError(state: IngesterState): OpError {

@@ -2,6 +2,7 @@
 import { assert } from "../base/assert.ts";
 import { compareText } from "../base/text-order.ts";
 import { RingKeyHasher, SeriesIdHasher } from "../kernel/host/series-id.ts";
+import { isHiddenLabel } from "../model/hidden-labels.ts";
 import type { Histogram } from "../model/histogram.ts";
 import type { Label, Labels } from "../model/labels.ts";
 import type { Limits } from "../model/limits.ts";
@@ -21,8 +22,15 @@ export interface TypedSeries {
   }[];
 }
 
-/** The words of a series' id and the length of its label bytes. A plain array takes a sixth of the memory of typed ones. */
-type Identity = readonly [number, number, number, number, labelsLength: number];
+/** The words of a series' id, the length of its label bytes, and for a revision the id that places it on the ring. A plain array takes a sixth of the memory of typed ones. */
+type Identity = readonly [
+  number,
+  number,
+  number,
+  number,
+  labelsLength: number,
+  placedId?: Uint32Array,
+];
 
 interface Row {
   readonly labels: Labels;
@@ -82,7 +90,9 @@ export class SeriesAppender {
   #identify(labels: Labels): Identity {
     const { length } = this.#feed(labels);
     const [a = 0, b = 0, c = 0, d = 0] = this.#ids.take();
-    return [a, b, c, d, length];
+    if (!labels.some(({ name }) => isHiddenLabel(name))) return [a, b, c, d, length];
+    this.#feed(labels.filter(({ name }) => !isHiddenLabel(name)));
+    return [a, b, c, d, length, this.#ids.take().slice()];
   }
 
   #bytesOf(labels: Labels): Uint8Array {
@@ -121,7 +131,7 @@ export class SeriesAppender {
     let at = 0;
     for (const [row, { identity, samples }] of rows.entries()) {
       for (let word = 0; word < 4; word++) ids[4 * row + word] = identity[word] as number;
-      tokens[row] = tokenOf(ids, 4 * row);
+      tokens[row] = identity[5] ? tokenOf(identity[5], 0) : tokenOf(ids, 4 * row);
       for (const { timestampMs, value } of samples) {
         if (typeof value === "number") values[at] = value;
         else if (value === "stale" || value.isStale === true) bits[at] = STALE_BITS;

@@ -67,6 +67,7 @@ export interface HeadExports {
   pairLive(): number;
   seriesEnd(): number;
   seriesLive(): number;
+  limitAllSeries(seriesMax: number): void;
   symbolTableBytes(): number;
   memoryUsed(): number;
   setSoftLimit(bytes: number): void;

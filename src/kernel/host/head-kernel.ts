@@ -14,7 +14,8 @@ import {
   toInt64,
   toUint32,
 } from "./head-memory.ts";
-import { HeadReader, type ReaderExports } from "./head-reader.ts";
+import { HeadReader } from "./head-reader.ts";
+import type { ReaderExports } from "./head-reader-exports.ts";
 import { HeadInstance } from "./module.ts";
 import { listedRefusals } from "./refusal-list.ts";
 import { type UncheckedSample, uncheckedSamples } from "./unchecked-samples.ts";
@@ -38,8 +39,9 @@ export interface FramePlace {
 }
 
 export interface AppendOptions extends FramePlace, FailoverOptions {
-  /** 0 = unlimited. */
+  /** 0 = unlimited. New revisions and starts may exceed it, but not `fittingMax`. */
   readonly seriesMax: number;
+  readonly fittingMax?: number;
   /** Series of one metric name, and the names that this does not apply to. Absent: unlimited. */
   readonly perMetric?:
     | { readonly seriesMax: number; readonly exempt: readonly string[] }
@@ -293,6 +295,7 @@ export class HeadKernel {
       exempt.length,
     );
     if (exempt.length > 0) this.#memory.bytes.set(exempt, at);
+    this.#kernel.limitAllSeries(toUint32(options.fittingMax ?? 0));
     this.#kernel.resetOutput();
     this.#kernel.setSenderTime(toInt64(this.senderTimeMs));
     this.#kernel.tellBefore(oldBeforeMs === undefined ? INT64_MIN : BigInt(oldBeforeMs));

@@ -33,6 +33,8 @@ export interface IntakeRows {
   readonly ha?: { readonly numbers: Uint32Array; readonly pairs: readonly HaPair[] };
   /** Each row's origin (assembly/intake/origins.ts). It is absent without relabelling and extra labels. */
   readonly origins?: Uint32Array;
+  /** It has 1 for each row of OTLP starts, whose samples are in no count. It is absent without `hasOtlpParts`. */
+  readonly startRows?: Uint8Array;
   /** Of series that were new to the table of known series; the others' are empty. */
   readonly labels?: { readonly bytes: Uint8Array; readonly offsets: Uint32Array };
   /** Absent if there are none. */
@@ -106,6 +108,7 @@ interface Decoded {
   readonly pairs: readonly HaPair[] | undefined;
   readonly hasSymbols: boolean;
   readonly hasOrigins: boolean;
+  readonly hasOtlpParts: boolean;
   readonly extraLabelBytes: number;
   readonly exemplarMetadataBytesMax: number;
 }
@@ -159,6 +162,9 @@ export function* readRows(control: DataView, decoded: Decoded): Work<IntakeRows>
       ? {}
       : { ha: { numbers: new Uint32Array(memory, output(Buffers.OUTPUT_HA_PAIRS), rows), pairs } }),
     ...(labels === undefined ? {} : { labels }),
+    ...(decoded.hasOtlpParts && {
+      startRows: new Uint8Array(memory, output(Buffers.OUTPUT_START_ROWS), rows),
+    }),
     ...(decoded.hasOrigins && {
       origins: new Uint32Array(memory, output(Buffers.OUTPUT_ORIGINS), rows),
     }),

@@ -13,6 +13,7 @@ export interface IntakeExports {
   intakeGuardsIntact(): number;
   extraLabelsInput(lengthBytes: number): number;
   setRelabels(on: boolean): void;
+  setOtlpParts(on: boolean): void;
   relabelOutput(lengthBytes: number): number;
   knownSeriesLimit(max: number): void;
   knownSeriesCount(): number;
@@ -50,6 +51,7 @@ export const REJECT_CODES = {
   "too-far-in-future": Code.TOO_FAR_IN_FUTURE,
   "too-far-in-past": Code.TOO_FAR_IN_PAST,
   "sample-duplicate-timestamp": Code.DUPLICATE_TIMESTAMPS,
+  "label-reserved": Code.LABEL_HIDDEN,
   "invalid-native-histogram-schema": Code.INVALID_SCHEMA,
   "max-native-histogram-buckets": Code.TOO_MANY_BUCKETS,
   "not-reducible-native-histogram": Code.NOT_REDUCIBLE,

@@ -57,6 +57,8 @@ export interface IntakeLimits {
   readonly extraLabels?: ExtraLabels | undefined;
   /** The body begins with this many bytes of series that are sums over their origins, and so have none. */
   readonly summedBytes?: number | undefined;
+  /** The body was translated from OTLP, so its series may have the hidden label `__otlp__`. */
+  readonly hasOtlpParts?: boolean | undefined;
   /** Absent: "1.0". */
   readonly format?: IntakeFormat;
   /** Absent: they are accepted without a limit. */
@@ -307,6 +309,7 @@ export class IntakeKernel {
     this.#writeHaControl(known.pairs.length, ha);
     this.#relabel = limits.relabel ?? this.#relabel;
     this.#kernel.setRelabels(limits.relabel !== undefined);
+    this.#kernel.setOtlpParts(limits.hasOtlpParts === true);
     return bodyAt;
   }
 
@@ -328,6 +331,7 @@ export class IntakeKernel {
       output: (which) => this.#kernel.intakeOutput(which),
       pairs: limits.ha === undefined || known.pairs.length === 0 ? undefined : known.pairs,
       hasSymbols: limits.format === "2.0",
+      hasOtlpParts: limits.hasOtlpParts === true,
       extraLabelBytes: extraLabelBytes(limits.extraLabels),
       hasOrigins: (limits.relabel ?? limits.extraLabels) !== undefined,
       exemplarMetadataBytesMax,

@@ -25,6 +25,7 @@ export const OUTPUT_METADATA: u32 = 13;
 export const OUTPUT_START_AGES: u32 = 14;
 export const OUTPUT_SYMBOLS: u32 = 15;
 export const OUTPUT_ORIGINS: u32 = 16;
+export const OUTPUT_START_ROWS: u32 = 17;
 
 /** An extra label begins with the u32 lengths of its name and its value. */
 export const EXTRA_LABEL_HEAD_BYTES: u32 = 8;

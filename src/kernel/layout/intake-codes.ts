@@ -25,6 +25,7 @@ export const LABEL_DUPLICATE: i32 = 9;
 export const TOO_FAR_IN_FUTURE: i32 = 10;
 export const TOO_FAR_IN_PAST: i32 = 11;
 export const DUPLICATE_TIMESTAMPS: i32 = 12;
+export const LABEL_HIDDEN: i32 = 13;
 export const SERIES_DROPPED: i32 = 14;
 export const INVALID_SCHEMA: i32 = 15;
 export const TOO_MANY_BUCKETS: i32 = 16;

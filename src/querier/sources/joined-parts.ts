@@ -16,12 +16,13 @@ import { type EncodedSeriesSet, emptySeriesSet } from "../../storage/encoded-ser
 import { hasLabelOf, withoutLabels } from "../../storage/hidden-parts.ts";
 import { distinctSeries } from "../../storage/merge.ts";
 import { withEveryLabel } from "../../storage/merge-answers.ts";
-import type {
-  LabelsRequest,
-  MatchRequest,
-  Queryable,
-  SelectRequest,
-  SeriesRequest,
+import {
+  AGGREGATES,
+  type LabelsRequest,
+  type MatchRequest,
+  type Queryable,
+  type SelectRequest,
+  type SeriesRequest,
 } from "../../storage/queryable.ts";
 import { checkSelectLimits } from "../../storage/select-limits.ts";
 import { joinParts } from "../../tsdb/block/join-parts.ts";
@@ -166,10 +167,15 @@ function showingHiddenLabels(request: SelectRequest): SelectRequest {
 /** Parts are grouped by all their labels. An OTLP point is stored before its end, and the newest one may be that of another writer. */
 function forJoining(request: SelectRequest, seriesMax: number): SelectRequest {
   const { hints, limits, minTimeMs, keptParts } = request;
+  // The rate of deltas is made from their sum.
+  const aggregates = AGGREGATES.filter(
+    (one) =>
+      hints?.aggregates.includes(one) || (keptParts === "otlp" && ["count", "sum"].includes(one)),
+  );
   return {
     ...withEveryLabel(request),
     minTimeMs: keptParts === "otlp" ? minTimeMs - SHIFT_MS_MAX : minTimeMs,
     limits: { ...limits, seriesMax },
-    ...(hints && { hints: { ...hints, newestOnly: undefined } }),
+    ...(hints && { hints: { ...hints, aggregates, newestOnly: undefined } }),
   };
 }

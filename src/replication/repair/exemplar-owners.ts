@@ -1,6 +1,7 @@
 /** Which exemplars and metadata an ingester owns, by the keys under which distributors route them. */
 import { RingKeyHasher, SeriesIdHasher } from "../../kernel/host/series-id.ts";
 import { unpackLabels } from "../../model/exemplars-metadata.ts";
+import { isHiddenLabel } from "../../model/hidden-labels.ts";
 import { hashText } from "../../ring/hash-text.ts";
 import { hasAllKeys, hasKey } from "./key-ranges.ts";
 import type { Ownership } from "./local-data.ts";
@@ -17,6 +18,7 @@ export class ExemplarOwners {
     return {
       ownsSeries: (series) => {
         for (const { name, value } of unpackLabels(series)) {
+          if (isHiddenLabel(name)) continue;
           for (const text of [Buffer.from(name), Buffer.from(value)])
             ids.text(text, 0, text.length);
         }

@@ -7,6 +7,7 @@ import { OpError } from "../../base/errors.ts";
 import { inclusive, overlaps } from "../../base/time-range.ts";
 import { pause } from "../../base/time-slicer.ts";
 import { ulidTimeMs } from "../../base/ulid.ts";
+import { finish } from "../../base/work.ts";
 import { RingKeyHasher } from "../../kernel/host/series-id.ts";
 import type { LimitsSource } from "../../model/limits.ts";
 import {
@@ -19,7 +20,8 @@ import {
   type RepairPlanRequest,
   type RepairTask,
 } from "../../rpc/repair.ts";
-import { emptySeriesSet } from "../../storage/encoded-series.ts";
+import { emptySeriesSet, withoutChunks } from "../../storage/encoded-series.ts";
+import { withoutLabels } from "../../storage/hidden-parts.ts";
 import { oldBeforeMs } from "../../storage/late-log.ts";
 import { HOUR_MS } from "../../storage/late-samples.ts";
 import type { Block } from "../../tsdb/block/block.ts";
@@ -195,9 +197,9 @@ export class RepairSource implements RepairPeer {
     const { scan } = head;
     const part = this.#headPart(scan.reader);
     const from = request.cursor?.part === part ? request.cursor.at : 0;
-    const isWanted = this.#keyTest(name, request);
     const scanned = hasAllKeys(request.keyRanges) ? request.seriesMax : HEAD_SCAN_SERIES;
     const rows = scan.reader.idsAndRefs(from, scanned);
+    const keys = scan.reader.ringTokens(name, from, from + scanned) ?? [];
     const refs: number[] = [];
     let at = from + scanned;
     let scannedSeries = 0;
@@ -207,7 +209,7 @@ export class RepairSource implements RepairPeer {
         at = ref;
         break;
       }
-      if (isWanted(rows, row)) refs.push(ref);
+      if (hasKey(request.keyRanges, keys[scannedSeries] as number)) refs.push(ref);
     }
     const next = at < scan.refEnd ? { part, at } : undefined;
     return { set: await scan.select(Uint32Array.from(refs), request), scannedSeries, next };
@@ -244,17 +246,10 @@ export class RepairSource implements RepairPeer {
   ): Promise<Uint32Array> {
     if (hasAllKeys(request.keyRanges)) return slice;
     const { refs, labels } = await block.labelsOfRefs(slice, request);
-    const isWanted = this.#keyTest(tenant, request);
-    return refs.filter((_, series) => isWanted(seriesIdOf(labels, series), 0));
-  }
-
-  #keyTest(
-    tenant: string,
-    { keyRanges }: RepairPageRequest,
-  ): (words: Uint32Array, at: number) => boolean {
+    const visible = finish(withoutLabels(withoutChunks(labels)));
     this.#hasher ??= new RingKeyHasher();
     const keyOf = this.#hasher.forTenant(tenant);
-    return (words, at) => hasKey(keyRanges, keyOf(words, at));
+    return refs.filter((_, at) => hasKey(request.keyRanges, keyOf(seriesIdOf(visible, at), 0)));
   }
 
   async #pause(signal: AbortSignal | undefined): Promise<void> {

@@ -9,6 +9,7 @@ import type { KnownDeletions } from "../../blocks/deletions/known-deletions.ts";
 import { isDeletionWarning } from "../../blocks/deletions/known-deletions.ts";
 import { answerFor } from "../../http/errors.ts";
 import { ALL_TENANTS, parseTenant } from "../../http/tenancy.ts";
+import { isHiddenLabel } from "../../model/hidden-labels.ts";
 import { CUSTOM_BUCKETS_SCHEMA, type Histogram } from "../../model/histogram.ts";
 import { formatLabels, type Labels, labelValue, METRIC_NAME } from "../../model/labels.ts";
 import type { Limits, LimitsSource } from "../../model/limits.ts";
@@ -299,6 +300,7 @@ function labelsFault(labels: Labels, limits: Limits): string | undefined {
   for (const { name, value } of labels) {
     // `absent` takes any name from its selector. Two may become equal in UTF-8, and no block can hold that series.
     if (name === "" || !name.isWellFormed()) return "a label name is empty or not valid UTF-8";
+    if (isHiddenLabel(name)) return `Muninn reserves the label ${name}`;
     if (isLonger(name, limits.maxLabelNameLength)) return "a name exceeds max_label_name_length";
     if (isLonger(value, limits.maxLabelValueLength)) {
       return `the value of ${name} exceeds max_label_value_length`;

@@ -4,7 +4,8 @@ import { stringsOf } from "../../base/text-column.ts";
 import { inSteps, type Work } from "../../base/work.ts";
 import type { HeadKernel } from "../../kernel/host/head-kernel.ts";
 import type { HeadReader } from "../../kernel/host/head-reader.ts";
-import type { CompiledMatcher } from "../../model/compiled-matcher.ts";
+import { type CompiledMatcher, compileMatcher } from "../../model/compiled-matcher.ts";
+import { isHiddenLabel, UNCOUNTED_PARTS } from "../../model/hidden-labels.ts";
 import type { Selectors } from "../../model/label-policy.ts";
 import type {
   LabelStatistic,
@@ -34,12 +35,16 @@ type CompiledSets = readonly (readonly CompiledMatcher[])[];
  */
 export function* labelStatistics(
   kernel: Pick<HeadKernel, "reader" | "minTimeMs" | "maxTimeMs">,
-  [matchers = [], ...sets]: CompiledSets,
+  [asked = [], ...sets]: CompiledSets,
   request: Omit<HeadStatisticsRequest, "matchers">,
 ): Work<LabelStatistics> {
   const { reader } = kernel;
   const { activeSinceMs, deleted = [] } = request;
-  const selected = yield* selectedSeries(reader, matchers, activeSinceMs);
+  const matchers = asked.filter(({ name }) => !isHiddenLabel(name));
+  const isPossible = asked.every((one) => !isHiddenLabel(one.name) || one.matches(""));
+  const selected = isPossible
+    ? yield* selectedSeries(reader, matchers, activeSinceMs)
+    : new RefSet(reader.refEnd);
   const permitted = request.permitted && (yield* anyOf(reader, sets.slice(deleted.length)));
   if (permitted === undefined && deleted.length === 0) {
     const totals = yield* totalsOf(kernel, activeSinceMs);
@@ -48,7 +53,7 @@ export function* labelStatistics(
   const totals = permitted
     ? yield* reader.extentOf(yield* permitted.toRefs())
     : yield* totalsOf(kernel);
-  let counted = yield* reader.liveRefs(reader.refEnd, activeSinceMs ?? -Infinity);
+  let counted = yield* countedRefs(reader, activeSinceMs);
   if (permitted) counted = yield* permitted.filter(counted, true);
   if (deleted.length > 0) {
     const deletions = deleted.map((one, at) => ({ ...one, matchers: sets[at] ?? [] }));
@@ -90,7 +95,7 @@ function* countLabels(
   for (let id = 0, end = reader.nameEnd; id < end; id++) {
     yield;
     const name = reader.name(id);
-    if (names.size > 0 && !names.has(name)) continue;
+    if (isHiddenLabel(name) || (names.size > 0 && !names.has(name))) continue;
     const batches = pairsOf(reader, { id, name }, matchers);
     const { told, ...counts } = yield* countPairs(reader, batches, selected, request.valuesMax);
     if (told.length === 0) continue;
@@ -183,12 +188,20 @@ function* selectedSeries(
   activeSinceMs: number | undefined,
 ): Work<RefSet | undefined> {
   const isAll = matchers.every((matcher) => matcher.matchesAll);
-  if (activeSinceMs === undefined) {
+  if (activeSinceMs === undefined && reader.uncountedSeries === 0) {
     return isAll ? undefined : yield* RefSet.of(yield* selectRefs(reader, matchers));
   }
-  const active = yield* RefSet.of(yield* reader.liveRefs(reader.refEnd, activeSinceMs));
+  const active = yield* RefSet.of(yield* countedRefs(reader, activeSinceMs));
   if (isAll) return active;
   return yield* RefSet.of(yield* active.filter(yield* selectRefs(reader, matchers), true));
+}
+
+/** Revisions and OTLP starts belong to other series. */
+function* countedRefs(reader: HeadReader, activeSinceMs = -Infinity): Work<Uint32Array> {
+  const live = yield* reader.liveRefs(reader.refEnd, activeSinceMs);
+  if (reader.uncountedSeries === 0) return live;
+  const selectors = UNCOUNTED_PARTS.map((matcher) => [compileMatcher(matcher)]);
+  return yield* (yield* anyOf(reader, selectors)).filter(live, false);
 }
 
 function tooLarge(sizeMaxBytes: number): OpError {

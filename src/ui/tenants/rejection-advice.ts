@@ -57,6 +57,7 @@ const ADVICE: ReadonlyMap<string, Advice> = new Map(
     "label-invalid": { limits: ["name_validation_scheme"] },
     "missing-metric-name": FIX_SENDER,
     "label-value-invalid": FIX_SENDER,
+    "label-reserved": FIX_SENDER,
     "duplicate-label-names": FIX_SENDER,
     "exemplar-too-far-in-future": { limits: ["creation_grace_period"] },
     "exemplar-too-far-in-past": { limits: ["past_grace_period"] },

@@ -1,6 +1,7 @@
 /** Counts for metrics and statistics, over a range of refs. */
 import { lastRecord } from "../chunk/histogram-state";
 import { totalBuckets } from "../histogram/record";
+import { isUncounted } from "./hidden-parts";
 import { oldestTime } from "./oldest-time";
 import { lateCount, lateSamples, OOO_SAMPLE } from "./out-of-order";
 import { endsInHistogram, openHistograms } from "./open-histograms";
@@ -8,7 +9,7 @@ import * as S from "./series";
 import { CENSUS_BUCKETS, CENSUS_CHUNKS, CENSUS_HISTOGRAMS, EXTENT_MAX_TIME, EXTENT_MIN_TIME } from "../../layout/head-reads";
 
 /**
- * Writes four f64 to `out`: the series whose last in-order sample is not older than `since`, those of them that end in a
+ * Writes four f64 to `out`: the counted series whose last in-order sample is not older than `since`, those of them that end in a
  * histogram, the buckets of these histograms, and the chunks of all series. Samples that came late are in no chunk.
  */
 export function census(since: i64, fromRef: u32, toRef: u32, out: usize): void {
@@ -20,7 +21,7 @@ export function census(since: i64, fromRef: u32, toRef: u32, out: usize): void {
   for (let ref = S.nextLive(fromRef, end); ref < end; ref = S.nextLive(ref + 1, end)) {
     const record = S.recordOf(ref);
     chunks += chunkCount(record);
-    if (load<i64>(record, S.LAST_TIME) < since) continue;
+    if (load<i64>(record, S.LAST_TIME) < since || isUncounted(record)) continue;
     active++;
     if (!endsInHistogram(record)) continue;
     histograms++;

@@ -30,7 +30,7 @@ import { createFromLabels, labelsAreWhole } from "./series-lifecycle";
 import { STALE_SUM, SUM } from "../histogram/record";
 import { placeFirstPairPage, purgePostings } from "./label-index";
 import { alloc, hasRoom, leaveGap } from "../base/memory";
-import { isMetricFull } from "./metric-limit";
+import { limitReached, METRIC_LIMIT, NO_LIMIT } from "./series-limits";
 import { oldestStoredTime } from "./oldest-time";
 import { endsInHistogram, setHistogramFlags } from "./open-histograms";
 import { CONFLICT, findInOrder, insertLate, insertLateHistogram, SAME } from "./out-of-order";
@@ -243,12 +243,9 @@ function meetSeries(
     refuse(REASON_TOO_OLD, index, load<i64>(times), samples, histograms);
     return -1;
   }
-  if (seriesMax != 0 && S.seriesLive() >= seriesMax) {
-    refuse(REASON_SERIES_LIMIT, index, load<i64>(times), samples, histograms);
-    return -1;
-  }
-  if (isMetricFull(labels, labelsEnd)) {
-    refuse(REASON_METRIC_LIMIT, index, load<i64>(times), samples, histograms);
+  const limit = limitReached(labels, labelsEnd, seriesMax);
+  if (limit != NO_LIMIT) {
+    refuse(limit == METRIC_LIMIT ? REASON_METRIC_LIMIT : REASON_SERIES_LIMIT, index, load<i64>(times), samples, histograms);
     return -1;
   }
   const ref = createFromLabels(h1, h2, labels, labelsEnd, entries);

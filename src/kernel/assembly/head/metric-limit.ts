@@ -1,19 +1,27 @@
-/** The limit on the series of one metric name. The postings of its `__name__` pair are the count, so there is nothing to restore or collect. */
+/** The limit on the series of one metric name. The postings of its `__name__` pair give the count, so there is nothing to restore or collect. */
 import { addressOf, newBuffer, reserve } from "../base/guarded-buffer";
+import { isUncounted, seriesUncounted } from "./hidden-parts";
 import { findName, findPair, pairRecord } from "./label-index";
 import * as R from "../base/reader";
-import { POSTINGS_COUNT } from "../../layout/head-reads";
+import { refsAddress } from "./postings";
+import { tryRecord } from "./series";
+import { POSTINGS, POSTINGS_COUNT } from "../../layout/head-reads";
 
 /** 0: no limit. */
 let seriesMax: u32 = 0;
 /** Metric names that it does not apply to, each followed by a comma. */
 let exempt: usize = 0;
 let exemptLength: u32 = 0;
+/** In this append, the first `scanned` postings of that pair were found to have so many uncounted series. */
+let scannedPair: i32 = -1;
+let scanned: u32 = 0;
+let scannedUncounted: u32 = 0;
 
 /** For the next appends. Returns where the host writes the exempt names. */
 export function limitSeriesPerMetric(max: u32, namesLength: u32): usize {
   seriesMax = max;
   exemptLength = namesLength;
+  scannedPair = -1;
   if (namesLength == 0) return 0;
   if (exempt == 0) exempt = newBuffer();
   return reserve(exempt, 0, namesLength);
@@ -32,9 +40,25 @@ export function isMetricFull(at: usize, end: usize): bool {
     const nameId = findName(name, nameLength);
     const pair = nameId < 0 ? -1 : findPair(nameId, R.sliceAddress, length);
     if (pair < 0 || load<u32>(pairRecord(pair), POSTINGS_COUNT) < seriesMax) return false;
-    return !isExempt(R.sliceAddress, length);
+    return !isExempt(R.sliceAddress, length) && countedSeries(pair) >= seriesMax;
   }
   return false;
+}
+
+function countedSeries(pair: i32): u32 {
+  const count = load<u32>(pairRecord(pair), POSTINGS_COUNT);
+  if (seriesUncounted() == 0) return count;
+  if (pair != scannedPair) {
+    scannedPair = pair;
+    scanned = 0;
+    scannedUncounted = 0;
+  }
+  const refs = refsAddress(pairRecord(pair) + POSTINGS);
+  for (; scanned < count; scanned++) {
+    const record = tryRecord(load<u32>(refs + (<usize>scanned << 2)));
+    if (record != 0 && isUncounted(record)) scannedUncounted++;
+  }
+  return count - scannedUncounted;
 }
 
 function isExempt(name: usize, length: usize): bool {

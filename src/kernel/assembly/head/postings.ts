@@ -15,7 +15,7 @@ function areaBytes(count: u32): usize {
 
 // @ts-ignore: decorator
 @inline
-function refsAddress(list: usize): usize {
+export function refsAddress(list: usize): usize {
   return load<u32>(list, COUNT) <= 1 ? list : <usize>load<u32>(list);
 }
 

@@ -1,6 +1,7 @@
 /** Creates and drops the series of a head, with their labels and WAL entries. */
 import { putBytes, putU8, putVarint } from "../base/buffer";
 import { releaseClosed } from "./closed-chunks";
+import { noteCreated, noteDropped } from "./hidden-parts";
 import { addPosting, ENTRY_SERIES, indexGrowth, internPair, pairRecord, pairWalId } from "./label-index";
 import { allocArea, hasRoom, releaseArea } from "../base/memory";
 import { releaseOpen } from "./open-histograms";
@@ -57,6 +58,7 @@ export function createFromPairs(walId: u64, h1: u64, h2: u64, pairs: usize, pair
   store<u32>(record, <u32>pairs, S.PAIRS);
   store<u16>(record, <u16>pairCount, S.PAIR_COUNT);
   for (let i: u32 = 0; i < pairCount; i++) addPosting(load<u32>(pairs + (<usize>i << 2)), ref);
+  noteCreated(record);
   return ref;
 }
 
@@ -72,6 +74,7 @@ export function putSeriesHead(log: usize, record: usize): void {
 
 /** A series and everything it holds goes; its postings stay until `purgePostings`. */
 export function dropSeries(record: usize, ref: u32): void {
+  noteDropped(record);
   releaseOpen(record);
   releaseClosed(record);
   releaseLate(record);

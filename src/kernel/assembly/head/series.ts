@@ -12,7 +12,7 @@
  *     32  i64 last time delta        48  u8  trailing zeros of it
  *                                    49  u8  log2 of the open chunk's area
  *                                    50  u8  flags (bit 0 = live, bit 1 = has in-order samples, bit 2 = its shard is known,
- *                                            bits 3-5 = HISTOGRAM_FLAGS, bit 6 = has a zero at a start timestamp)
+ *                                            bits 3-5 = HISTOGRAM_FLAGS, bit 6 = has a zero at a start timestamp, bit 7 = has a hidden label)
  *                                    51  u8  low byte of the hash by which series are sharded
  *                                    52  u32 label pair ids address
  *     56  i64 open chunk min time    64  u16 label count
@@ -62,6 +62,7 @@ export const FLAG_HISTOGRAM: u32 = 8;
 export const FLAG_FLOAT_HISTOGRAM: u32 = 16;
 export const FLAG_END_PLANNED: u32 = 32;
 export const FLAG_HAS_ZEROS: u32 = 64;
+export const FLAG_HAS_HIDDEN_LABEL: u32 = 128;
 export const HISTOGRAM_FLAGS: u32 = FLAG_HISTOGRAM | FLAG_FLOAT_HISTOGRAM | FLAG_END_PLANNED;
 
 let directory: usize = 0;

@@ -14,11 +14,15 @@
  * No memory is taken per series once the buffers have grown, and nothing becomes a string.
  */
 import { addressOf, capacityOf, newBuffer, reserve, SLACK_BYTES } from "../base/guarded-buffer";
+import { isHiddenLabel, isOtlpLabel, isStartsPart } from "../base/hidden-labels";
+import { isUtf8 } from "../base/utf8";
 import { extraBytes, setExtraLabels } from "./extra-labels";
 import { addToOrigin, beginOrigin } from "./origins";
+import { hasOtlpParts } from "./otlp-parts";
 import { relabelled, relabels, relabelSeries } from "./relabel";
 import {
   LABEL_DUPLICATE,
+  LABEL_HIDDEN,
   LABEL_NAME_INVALID,
   LABEL_NAME_TOO_LONG,
   LABEL_VALUE_INVALID,
@@ -57,6 +61,9 @@ export let haCluster: usize = 0;
 export let haClusterLength: u32 = 0;
 export let haReplica: usize = 0;
 export let haReplicaLength: u32 = 0;
+
+/** The slot of the `__otlp__` label that was taken out of the series just checked. Its name length is 0 if there was none. */
+const otlpSlot = memory.data(16, 16);
 
 let characterClasses: usize = 0;
 const CLASS_NAME_START: u8 = 1;
@@ -245,41 +252,6 @@ function isName(at: usize, length: u32, start: u8, rest: u8): bool {
   return true;
 }
 
-/** Well-formed UTF-8 as RFC 3629 and Go have it: no overlong forms, no surrogates, nothing above U+10FFFF. */
-function isUtf8(at: usize, length: u32): bool {
-  const end = at + length;
-  let p = at;
-  while (p < end) {
-    while (end - p >= 8 && (load<u64>(p) & 0x8080808080808080) == 0) p += 8;
-    if (p >= end) return true;
-    const lead: u32 = load<u8>(p);
-    if (lead < 0x80) {
-      p++;
-      continue;
-    }
-    let following: u32;
-    let low: u32 = 0x80;
-    let high: u32 = 0xbf;
-    if (lead < 0xc2) return false;
-    if (lead < 0xe0) following = 1;
-    else if (lead < 0xf0) {
-      following = 2;
-      if (lead == 0xe0) low = 0xa0;
-      if (lead == 0xed) high = 0x9f;
-    } else if (lead < 0xf5) {
-      following = 3;
-      if (lead == 0xf0) low = 0x90;
-      if (lead == 0xf4) high = 0x8f;
-    } else return false;
-    if (end - p <= following) return false;
-    const second: u32 = load<u8>(p, 1);
-    if (second < low || second > high) return false;
-    for (let i: u32 = 2; i <= following; i++) if ((load<u8>(p + i) & 0xc0) != 0x80) return false;
-    p += following + 1;
-  }
-  return true;
-}
-
 // @ts-ignore: decorator
 @inline
 function isMetricLabel(slot: usize): bool {
@@ -345,6 +317,38 @@ function takeHaLabels(slots: usize, keepsReplica: bool): i32 {
   return SERIES_VALID;
 }
 
+/** Relabelling and limits must not see the label that the translation of OTLP has added. A second one stays, and is refused. */
+function takeOtlpPart(): void {
+  store<u32>(otlpSlot, 0, 4);
+  if (!hasOtlpParts || labelCount > LABELS_HARD_MAX) return;
+  const end = addressOf(labelSlots) + <usize>labelCount * LABEL_SLOT_BYTES;
+  for (let slot = addressOf(labelSlots); slot < end; slot += LABEL_SLOT_BYTES) {
+    if (!isOtlpLabel(load<u32>(slot), load<u32>(slot, 4))) continue;
+    v128.store(otlpSlot, v128.load(slot));
+    memory.copy(slot, slot + LABEL_SLOT_BYTES, end - slot - LABEL_SLOT_BYTES);
+    labelCount--;
+    return;
+  }
+}
+
+/** Tells whether the label fields are those of a "-starts" series. */
+export function areStarts(at: usize, length: u32): bool {
+  if (decodeLabels(at, at + length) < 0) return false;
+  takeOtlpPart();
+  return load<u32>(otlpSlot, 4) != 0 && isStartsPart(load<u32>(otlpSlot, 8), load<u32>(otlpSlot, 12));
+}
+
+/** Adds the `__otlp__` label to the canonical bytes of a valid series. Returns false if it has none. */
+export function restoreOtlpPart(): bool {
+  if (load<u32>(otlpSlot, 4) == 0) return false;
+  const slots = reserve(labelSlots, labelCount * LABEL_SLOT_BYTES, (labelCount + 2) * LABEL_SLOT_BYTES);
+  v128.store(slots + <usize>labelCount * LABEL_SLOT_BYTES, v128.load(otlpSlot));
+  labelCount++;
+  sortSlots(slots, labelCount);
+  writeCanonical(slots, canonicalLength + load<u32>(otlpSlot, 12) + 16);
+  return true;
+}
+
 function checkSeries(
   slots: usize,
   utf8Names: bool,
@@ -389,6 +393,7 @@ function checkLabels(slots: usize, utf8Names: bool, nameMax: u32, valueMax: u32)
       ? nameLength > 0 && isUtf8(name, nameLength)
       : isName(name, nameLength, CLASS_NAME_START, CLASS_NAME);
     if (!valid) return LABEL_NAME_INVALID;
+    if (isHiddenLabel(name, nameLength)) return LABEL_HIDDEN;
     if (nameLength > nameMax) return LABEL_NAME_TOO_LONG;
     if (!isUtf8(value, valueLength)) return LABEL_VALUE_INVALID;
     if (valueLength > valueMax) return LABEL_VALUE_TOO_LONG;
@@ -452,6 +457,7 @@ export function canonicalise(
   blamedSlot = 0;
   let code = decodeLabels(at, at + length);
   if (code < 0) return code;
+  takeOtlpPart();
   beginOrigin();
   if (extraBytes != 0 && labelCount <= LABELS_HARD_MAX) {
     labelCount = setExtraLabels(labelSlots, labelCount);

@@ -45,6 +45,7 @@ import { gathered, prepareSymbols, symbols, symbolsIntact } from "./symbols";
 import { isStepped, stepEnd } from "./steps";
 import { extraLabelsIntact } from "./extra-labels";
 import { originsAddress, originsIntact } from "./origins";
+import { startRowsAddress, startRowsIntact } from "./otlp-parts";
 import { relabelledIntact } from "./relabel";
 import { beginRequestV1, walkRequestV1 } from "./remote-write-v1";
 import { beginRequestV2, walkRequestV2 } from "./remote-write-v2";
@@ -79,6 +80,7 @@ import {
   OUTPUT_NEW_HA_PAIRS,
   OUTPUT_OFFSETS,
   OUTPUT_ORIGINS,
+  OUTPUT_START_ROWS,
   OUTPUT_START_AGES,
   OUTPUT_TIMES,
   OUTPUT_TOKENS,
@@ -142,6 +144,7 @@ export function intakeOutput(which: u32): usize {
   if (which == OUTPUT_METADATA) return addressOf(metadataList);
   if (which == OUTPUT_START_AGES) return addressOf(startAges);
   if (which == OUTPUT_ORIGINS) return originsAddress();
+  if (which == OUTPUT_START_ROWS) return startRowsAddress();
   return addressOf(symbols);
 }
 
@@ -165,6 +168,7 @@ export function intakeGuardsIntact(): u32 {
     relabelledIntact() &&
     extraLabelsIntact() &&
     originsIntact() &&
+    startRowsIntact() &&
     rowGuardsIntact() &&
     symbolsIntact() &&
     histogramsIntact() &&

@@ -6,9 +6,10 @@
  * A series that breaks a rule, or one of whose floats does, is left out as a whole and recorded; an invalid histogram is left out
  * alone. The rest goes on.
  */
-import { blamedSlot, canonical, canonicalise, canonicalLength, haClusterLength } from "./canonical";
+import { areStarts, blamedSlot, canonical, canonicalise, canonicalLength, haClusterLength, restoreOtlpPart } from "./canonical";
 import { extraBytes, seededWithExtraLabels } from "./extra-labels";
 import { putOrigin, seriesOrigin } from "./origins";
+import { hasOtlpParts, putStartRow } from "./otlp-parts";
 import { relabels } from "./relabel";
 import { fieldTag, payloadAt, readField } from "./fields";
 import { addressOf, newBuffer } from "../base/guarded-buffer";
@@ -133,6 +134,11 @@ let hasExemplars: bool = false;
 let createdTime: i64 = 0;
 let hasSampleStarts: bool = false;
 let metricType: u32 = 0;
+let isStarts: bool = false;
+/** `validate` sets these. */
+let validLow: u64 = 0;
+let validHigh: u64 = 0;
+let validToken: u32 = 0;
 /** After `finishSeries`: the labels are valid and relabelling keeps the series. */
 export let isSeriesValid: bool = false;
 
@@ -152,7 +158,8 @@ export function beginRequest(start: usize, version2: bool): void {
   timeMax = <i64>load<f64>(control, TIME_MAX);
   timeMin = <i64>load<f64>(control, TIME_MIN);
   tenant = load<u32>(control, TENANT_NUMBER);
-  tenantSeed = seededWithExtraLabels(hashSeed ^ (<u64>tenant * 0x9e3779b97f4a7c15));
+  // A sender must not find a series in the table that only the translation of OTLP may write.
+  tenantSeed = seededWithExtraLabels((hasOtlpParts ? ~hashSeed : hashSeed) ^ (<u64>tenant * 0x9e3779b97f4a7c15));
   hasOrigins = relabels || extraBytes != 0;
   resend = load<u32>(control, IS_RESEND) != 0;
   hasPairs = load<u16>(control, HA_CLUSTER_BYTES) != 0 && load<u16>(control, HA_PAIRS) != 0;
@@ -178,6 +185,7 @@ export function beginSeries(start: usize, end: usize): void {
   createdTime = 0;
   hasSampleStarts = false;
   metricType = TYPE_UNKNOWN;
+  isStarts = false;
   bump(REQUEST_SERIES);
 }
 
@@ -289,7 +297,7 @@ function putSample(time: i64, value: u64, startAge: u32): i32 {
 }
 
 function blameSeries(code: i32, samples: u32, time: i64, slot: usize): i32 {
-  blame(code, <u32>(seriesAt - decodedAt), <u32>(seriesEnd - seriesAt), samples, time, slot);
+  if (!isStarts) blame(code, <u32>(seriesAt - decodedAt), <u32>(seriesEnd - seriesAt), samples, time, slot);
   return 0;
 }
 
@@ -309,7 +317,8 @@ export function lookUpSeries(rawLow: u64, rawHigh: u64): usize {
  */
 export function finishSeries(rawLow: u64, rawHigh: u64, found: usize, labelsAt: usize, labelsLength: u32): i32 {
   const floats = count - sampleCount;
-  add(REQUEST_SAMPLES, floats);
+  isStarts = hasOtlpParts && areStarts(labelsAt, labelsLength);
+  if (!isStarts) add(REQUEST_SAMPLES, floats);
   isSeriesValid = false;
   if (hasOrigins && <u64>extraBytes * setting(REQUEST_SERIES) > <u64>setting(DECODED_BYTES_MAX)) return LABELS_TOO_LARGE;
   const entry = found != 0 ? found : lookUpSeries(rawLow, rawHigh);
@@ -340,10 +349,9 @@ export function finishSeries(rawLow: u64, rawHigh: u64, found: usize, labelsAt: 
       return dropSeries(floats);
     }
     if (code > 0) return blameSeries(code, floats + histograms, 0, code == METRIC_NAME_MISSING ? 0 : blamedSlot);
-    murmur3(addressOf(canonical), canonicalLength, 0);
-    idLow = hashLow;
-    idHigh = hashHigh;
-    token = ringToken(idLow, idHigh);
+    idLow = validLow;
+    idHigh = validHigh;
+    token = validToken;
     // The resend pass works by the limits of the first one, which may be others by now: it teaches the table nothing.
     if (!resend && haPair != HA_PAIR_REFUSED) {
       insertSeries(rawLow, rawHigh, tenant, idLow, idHigh, token, haPair, seriesOrigin());
@@ -375,10 +383,9 @@ export function finishSeries(rawLow: u64, rawHigh: u64, found: usize, labelsAt: 
   if (sendsLabels && !hasLabels) {
     if (validate(labelsAt, labelsLength, keepsReplica) != 0) return malformed(seriesAt);
     // For the same reason: an id must be that of the labels it goes with.
-    murmur3(addressOf(canonical), canonicalLength, 0);
-    idLow = hashLow;
-    idHigh = hashHigh;
-    token = ringToken(idLow, idHigh);
+    idLow = validLow;
+    idHigh = validHigh;
+    token = validToken;
   }
   appendLabels(sendsLabels);
   if (hasPairs) appendHaPair(haPair);
@@ -386,6 +393,7 @@ export function finishSeries(rawLow: u64, rawHigh: u64, found: usize, labelsAt: 
     const origin = entry != 0 ? load<u32>(entry, 40) >> 8 : seriesOrigin();
     putOrigin(rowCount, <u32>(seriesAt - decodedAt) < setting(SUMMED_BYTES) ? 0 : origin);
   }
+  if (hasOtlpParts) putStartRow(rowCount, isStarts);
   if (hasHistograms) appendMessages(count);
   appendRow(idLow, idHigh, token, count);
   latestTime = max<i64>(latestTime, latest);
@@ -400,7 +408,7 @@ function dropSeries(floats: u32): i32 {
       if (fieldTag == tag) bump(DROPPED_EXEMPLARS);
     }
   }
-  return countDropped(floats, histograms);
+  return isStarts ? 0 : countDropped(floats, histograms);
 }
 
 /** Appends the valid histograms to the floats. False when the request has more samples than it may. */
@@ -447,7 +455,7 @@ function validate(labelsAt: usize, labelsLength: u32, keepsReplica: bool): i32 {
     labelsLength = expandRefs();
     labelsAt = addressOf(gathered);
   }
-  return canonicalise(
+  const code = canonicalise(
     labelsAt,
     labelsLength,
     load<u32>(control, UTF8_NAMES) != 0,
@@ -457,8 +465,15 @@ function validate(labelsAt: usize, labelsLength: u32, keepsReplica: bool): i32 {
     load<u32>(control, VALUE_BYTES_MAX),
     keepsReplica,
   );
+  if (code != 0) return code;
+  hashCanonical();
+  validToken = tokenOf(addressOf(tenantName), load<u32>(control, TENANT_NAME_BYTES), validLow, validHigh);
+  if (restoreOtlpPart()) hashCanonical();
+  return 0;
 }
 
-function ringToken(idLow: u64, idHigh: u64): u32 {
-  return tokenOf(addressOf(tenantName), load<u32>(control, TENANT_NAME_BYTES), idLow, idHigh);
+function hashCanonical(): void {
+  murmur3(addressOf(canonical), canonicalLength, 0);
+  validLow = hashLow;
+  validHigh = hashHigh;
 }

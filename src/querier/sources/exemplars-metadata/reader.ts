@@ -9,9 +9,11 @@ import type { RequestBudget } from "../../../base/work.ts";
 import type { DeletedTenants } from "../../../blocks/deleted-tenants.ts";
 import type { KnownDeletions } from "../../../blocks/deletions/known-deletions.ts";
 import type { MetricMetadata } from "../../../model/exemplars-metadata.ts";
+import { isHiddenLabel } from "../../../model/hidden-labels.ts";
 import type { Labels } from "../../../model/labels.ts";
 import type { LimitsSource } from "../../../model/limits.ts";
 import { allReplicaLabels, withoutReplicas } from "../../../model/replica-labels.ts";
+import { visibleRequest } from "../../../model/visible-matchers.ts";
 import type {
   ExemplarMetadataService,
   ExemplarsQuery,
@@ -77,8 +79,8 @@ export class ExemplarMetadataReader implements ExemplarMetadataService {
           earliestMs(limits.forTenant(tenant), clock.nowMs()),
         );
         const { matcherSets, policy } = query;
-        const all = { matcherSets, policy, minTimeMs, maxTimeMs: query.endMs };
-        const asked = isFederated(name) ? requestOfTenant(all, tenant) : all;
+        const all = visibleRequest({ matcherSets, policy, minTimeMs, maxTimeMs: query.endMs });
+        const asked = all && isFederated(name) ? requestOfTenant(all, tenant) : all;
         const own = asked && permittedRequest(asked, tenant);
         if (own === undefined || minTimeMs > query.endMs) return;
         const pushedSinceMs = minTimeMs - AHEAD_MS - extraAheadMs(limits.forTenant(tenant));
@@ -93,7 +95,7 @@ export class ExemplarMetadataReader implements ExemplarMetadataService {
           withoutReplicas(
             isFederated(name) ? labelsOfTenant(stored, tenant) : stored,
             replicaLabels,
-          );
+          ).filter((label) => !isHiddenLabel(label.name));
         await budget.run(
           merge.add(batches, { deleted: await deleted.of(tenant, own, warn), shown }),
         );
