@@ -1,6 +1,7 @@
 /** The HTTP API around the engine: parameters, limits, errors, envelope. A stand-in evaluates (testkit/query-worker.ts). */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { SHIFT_MS_MAX } from "../../src/model/point-times.ts";
 import { type QueryFixture, queryFixture, STAND_IN } from "../querier/query-fixture.ts";
 import { MemoryQueryable, testSeries } from "../testkit/memory-queryable.ts";
 
@@ -39,7 +40,7 @@ test("a query: what is selected, what is evaluated, what is answered [slow]", as
   assert.match(String(headers["server-timing"]), /samples_processed;val=8/);
   const [select] = api.source.selects;
   assert.equal(select?.maxTimeMs, NOW_MS + 500);
-  assert.equal(select?.minTimeMs, NOW_MS + 500 - 300_000 + 1);
+  assert.equal(select?.minTimeMs, NOW_MS + 500 - 300_000 + 1 - SHIFT_MS_MAX);
 });
 
 test("time is now when absent; forms, lookback, warnings and infos [slow]", async () => {

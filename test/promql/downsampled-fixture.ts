@@ -57,6 +57,8 @@ export interface StoreOptions {
   readonly isBesideRaw?: boolean;
   /** As a store does, leave out the chunks outside a selector's time. */
   readonly omitsUnreadChunks?: boolean;
+  /** The querier adds to the aggregates that the plan asks for. */
+  readonly hasAllAggregates?: boolean;
 }
 
 type LabelsOf = (series: number) => Readonly<Record<string, string>>;
@@ -168,7 +170,8 @@ export class DownsampledStore {
       set = old.#sets.get(resolutionMs) as EncodedSeriesSet;
     }
     if (writer !== undefined) set = asWrittenBy(writer, set);
-    if (resolutionMs > 0) set = finish(queryWindows(set, resolutionMs, hints.aggregates));
+    const aggregates = store.hasAllAggregates === true ? AGGREGATES : hints.aggregates;
+    if (resolutionMs > 0) set = finish(queryWindows(set, resolutionMs, aggregates));
     if (rawFromMs !== undefined && resolutionMs > 0) {
       const recent = this.#raw.map((samples) => samples.filter(([timeMs]) => timeMs >= rawFromMs));
       set = followedBy(set, setOfAll(recent, this.#labels));

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { finish } from "../../src/base/work.ts";
+import { packTimes } from "../../src/model/point-times.ts";
 import type { EncodedSeriesSet } from "../../src/storage/encoded-series.ts";
 import { projectLabels } from "../../src/storage/project-labels.ts";
 import type { SelectRequest } from "../../src/storage/queryable.ts";
@@ -19,7 +20,9 @@ const STORED = [
   testSeries({ __name__: "r", __revision__: "10", job: "a" }, NOW_MS, 60_000, [180]),
   testSeries({ __name__: "r", __revision__: "1", job: "b" }, NOW_MS, 60_000, [1]),
   testSeries({ __name__: "d", __otlp__: "deltas" }, NOW_MS - 5, 60_000, [3]),
-  testSeries({ __name__: "d", __otlp__: "delta-starts" }, NOW_MS - 5, 60_000, [60_001 * 1024 + 5]),
+  testSeries({ __name__: "d", __otlp__: "delta-starts" }, NOW_MS - 5, 60_000, [
+    packTimes("delta-starts", NOW_MS - 5, { startMs: NOW_MS - 60_000, endMs: NOW_MS, tag: 0 }),
+  ]),
   testSeries({ __name__: "plain", job: "a" }, NOW_MS, 60_000, [1]),
 ];
 
@@ -84,7 +87,7 @@ test("lists of series and labels, and /federate, show each series once", async (
   });
   assert.deepEqual(
     body.split("\n").filter((line) => /^[a-z]/.test(line)),
-    [`d{instance=""} 3 ${NOW_MS - 5}`, `r{job="a",instance=""} 180 ${NOW_MS}`],
+    [`d{instance=""} 3 ${NOW_MS}`, `r{job="a",instance=""} 180 ${NOW_MS}`],
   );
 });
 

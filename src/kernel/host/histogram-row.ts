@@ -1,6 +1,9 @@
 /** Histograms of a query outside of the kernel. The layouts are in layout/float-histogram.ts and assembly/query/float-histogram-rows.ts. */
 import * as Histogram from "../layout/float-histogram.ts";
 
+/** This is the reset hint of a gauge in remote write, whose numbers the records share. */
+const GAUGE_HINT = 3;
+
 /** One histogram. Only the kernel looks at its buckets. */
 export type HistogramRecord = Uint8Array;
 
@@ -79,4 +82,19 @@ export function isWellFormedRow({ bytes, offsets }: HistogramRow): boolean {
 export function countAndSumOf(record: HistogramRecord): [count: number, sum: number] {
   const view = new DataView(record.buffer, record.byteOffset, Histogram.COUNTS);
   return [view.getFloat64(Histogram.COUNT, true), view.getFloat64(Histogram.SUM, true)];
+}
+
+/** Changes the record. A counter's reset is then found by comparing its buckets with those of the sample before it. */
+export function setGauge(record: HistogramRecord, isGauge: boolean): void {
+  record[Histogram.HINT] = isGauge ? GAUGE_HINT : 0;
+}
+
+/** Returns a histogram without observations that has the record's schema and bounds. */
+export function emptyLike(record: HistogramRecord): HistogramRecord {
+  const boundBytes = 8 * wordAt(record, Histogram.CUSTOMS);
+  const empty = new Uint8Array(Histogram.COUNTS + boundBytes);
+  empty.set(record.subarray(0, Histogram.COUNT));
+  empty.fill(0, Histogram.POSITIVES, Histogram.CUSTOMS);
+  empty.set(record.subarray(record.length - boundBytes), Histogram.COUNTS);
+  return empty;
 }

@@ -3,11 +3,12 @@ import { type HistogramRecord, recordAt } from "../../kernel/host/histogram-row.
 import type { QueryKernel } from "../../kernel/host/query-kernel.ts";
 import type { EncodedSeriesSet } from "../../storage/encoded-series.ts";
 import { overSamplesWithEdges } from "../functions/extended-ranges.ts";
-import { overColumns } from "../functions/range-functions.ts";
+import { overColumns, pointUse } from "../functions/range-functions.ts";
 import { MergedGroups, PartialGroups } from "../partial/partial-groups.ts";
 import { type Grid, windowEnds } from "../plan/grid.ts";
 import { isOrdered } from "../plan/order.ts";
 import { type QueryPlan, queryParts } from "../plan/plan.ts";
+import { overPoints } from "../points/over-points.ts";
 import type { Expr, MatrixSelector, Subquery } from "../syntax/ast.ts";
 import { unwrapParens } from "../syntax/ast.ts";
 import { valueType } from "../syntax/signatures.ts";
@@ -285,16 +286,28 @@ function packed(series: Series, points: number): { steps: Uint32Array; values: F
 
 function storedSamples(evaluator: Evaluator, expr: Expr, grid: Grid): MatrixSeries[] {
   assert(expr.kind === "matrix-selector" || expr.kind === "subquery", "a range vector");
-  const input: MatrixSelector | Subquery = expr;
+  const all: MatrixSeries[] = [];
+  const evaluate = (): void => addStoredSamples(evaluator, expr, grid, all);
+  evaluate();
+  if (expr.kind === "matrix-selector")
+    overPoints(evaluator, { ...pointUse(expr, grid), isShown: true, evaluate }, () => {});
+  return byLabels(evaluator.labels, all);
+}
+
+function addStoredSamples(
+  evaluator: Evaluator,
+  input: MatrixSelector | Subquery,
+  grid: Grid,
+  all: MatrixSeries[],
+): void {
   const ends = windowEnds(input.kind === "subquery" ? input : input.selector, grid);
   const afterMs = ends.firstEndMs - input.rangeMs;
-  const all: MatrixSeries[] = [];
   if (input.kind === "matrix-selector" && input.selector.modifier !== undefined) {
     overSamplesWithEdges(evaluator, input, grid, (labels, samples) => {
       evaluator.budget.holdLabelled(samples.values.length);
       all.push({ labels, ...samples });
     });
-    return byLabels(evaluator.labels, all);
+    return;
   }
   const guard = new DuplicateGuard();
   overColumns(evaluator, input, grid, (full, dropName) => {
@@ -315,7 +328,6 @@ function storedSamples(evaluator: Evaluator, expr: Expr, grid: Grid): MatrixSeri
     };
     all.push(histograms.length === 0 ? floats : { ...floats, histograms });
   });
-  return byLabels(evaluator.labels, all);
 }
 
 function keptCopy(numbers: Float64Array): Float64Array {

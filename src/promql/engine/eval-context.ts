@@ -4,6 +4,7 @@ import { isDistinctWithoutNames } from "../plan/distinct.ts";
 import type { Grid } from "../plan/grid.ts";
 import { isOrdered } from "../plan/order.ts";
 import type { QueryPlan } from "../plan/plan.ts";
+import type { PointGroups } from "../points/point-groups.ts";
 import type { Aggregate, Call, Expr, VectorSelector } from "../syntax/ast.ts";
 import type { Annotations } from "./annotations.ts";
 import type { Attempt } from "./attempt.ts";
@@ -29,7 +30,10 @@ export interface EvalContext {
   readonly lifetimes: LabelLifetimes;
   /** Set where a shard or slice cannot give its part of the result, so that the query is evaluated whole. */
   needsWhole: boolean;
+  /** The reader leaves out the series of OTLP points. */
   readerOf(selector: VectorSelector): SeriesReader;
+  /** Undefined if the selector has found no OTLP points. `overPoints` evaluates them. */
+  pointsOf(selector: VectorSelector): PointGroups | undefined;
   /** While `run` runs, the selector's reader is what `narrow` makes of it. */
   withNarrowedReader<Result>(selector: VectorSelector, narrow: Narrow, run: () => Result): Result;
   /** Pushes the series of an instant vector expression. */

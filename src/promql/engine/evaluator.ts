@@ -1,7 +1,9 @@
 import { must } from "../../base/assert.ts";
 import type { QueryKernel, WindowFunction, Windows } from "../../kernel/host/query-kernel.ts";
+import { OTLP_LABEL } from "../../model/hidden-labels.ts";
 import { METRIC_NAME } from "../../model/labels.ts";
 import type { EncodedSeriesSet } from "../../storage/encoded-series.ts";
+import { hasLabelOf } from "../../storage/hidden-parts.ts";
 import { dedupMarginMs, withDedupMargin } from "../dedup/margin.ts";
 import { ReplicaReader } from "../dedup/replica-reader.ts";
 import { evaluateSmoothed } from "../functions/extended-ranges.ts";
@@ -14,6 +16,8 @@ import { scalarBinary, scalarExtreme } from "../plan/operators.ts";
 import type { QueryPlan } from "../plan/plan.ts";
 import type { ReadPart } from "../plan/reads.ts";
 import { isStepInvariant } from "../plan/step-invariant.ts";
+import { overPoints } from "../points/over-points.ts";
+import { PointGroups } from "../points/point-groups.ts";
 import {
   type Aggregate,
   type Call,
@@ -44,6 +48,11 @@ import { copySeries, type Emit } from "./series.ts";
 import type { SeriesList } from "./series-list.ts";
 import { type SeriesReader, SetReader } from "./set-reader.ts";
 
+interface Readers {
+  readonly reader: SeriesReader;
+  readonly points?: PointGroups;
+}
+
 /**
  * Walks the tree of one query. Vectors are pushed series by series, each with all of its steps; scalars are rows of
  * steps. Selectors decode one series at a time in the kernel, so what is held is what operators gather.
@@ -59,8 +68,8 @@ export class Evaluator implements EvalContext {
   groups: GroupSource = LOCAL_GROUPS;
   needsWhole = false;
   readonly #sets: readonly EncodedSeriesSet[];
-  readonly #readers = new Map<string, SeriesReader>();
-  readonly #narrowed = new Map<VectorSelector, SeriesReader>();
+  readonly #readers = new Map<string, Readers>();
+  readonly #narrowed = new Map<VectorSelector, SeriesReader | undefined>();
   readonly #kept: MemoizedResults;
 
   constructor(
@@ -88,31 +97,38 @@ export class Evaluator implements EvalContext {
 
   readerOf(selector: VectorSelector): SeriesReader {
     const part = must(this.plan.parts.get(selector), "the selector was planned");
-    const reader = this.#readerOf(part);
+    const { reader } = this.#readersOf(part);
     const { hints } = must(this.plan.selectors[part.index], "the read was planned");
     const wantedMs = this.plan.options.lacksRaw === true ? 0 : hints.resolutionMaxMs;
     if (reader.resolutionMs > wantedMs) this.annotations.inform(COARSER, selector);
     return this.#narrowed.get(selector) ?? reader;
   }
 
+  pointsOf(selector: VectorSelector): PointGroups | undefined {
+    return this.#readersOf(must(this.plan.parts.get(selector), "the selector was planned")).points;
+  }
+
   withNarrowedReader<Result>(selector: VectorSelector, narrow: Narrow, run: () => Result): Result {
+    const before = this.#narrowed.get(selector);
     this.#narrowed.set(selector, narrow(this.readerOf(selector)));
     try {
       return run();
     } finally {
-      this.#narrowed.delete(selector);
+      this.#narrowed.set(selector, before);
     }
   }
 
   /** Selectors that look at the same samples have one together, which knows the labels already. */
-  #readerOf(part: ReadPart): SeriesReader {
+  #readersOf(part: ReadPart): Readers {
     const key = `${part.index} ${part.minTimeMs} ${part.maxTimeMs}`;
-    let reader = this.#readers.get(key);
-    if (reader === undefined) {
+    let readers = this.#readers.get(key);
+    if (readers === undefined) {
       const read = must(this.plan.selectors[part.index], "the read was planned");
-      const { labelsWanted, hints, matchers } = read;
+      const { hints, matchers } = read;
       const { replicaLabels = [] } = this.plan.options;
       const set = must(this.#sets[part.index], "one set per read");
+      const hasPoints = hasLabelOf(set, [OTLP_LABEL]);
+      const labelsWanted = hasPoints ? undefined : read.labelsWanted;
       const hasReplicas = replicaLabels.length > 0;
       const nearMs = dedupMarginMs(hints);
       const times = hasReplicas ? withDedupMargin(part, nearMs) : part;
@@ -120,12 +136,14 @@ export class Evaluator implements EvalContext {
       const plain = new SetReader(set, labelsWanted, times, named?.value, this.labels);
       // Where finer data has expired, windows are longer than the plan asked for.
       const foundNearMs = dedupMarginMs({ resolutionMaxMs: plain.resolutionMs });
-      reader = hasReplicas
+      const all = hasReplicas
         ? new ReplicaReader(plain, replicaLabels, Math.max(nearMs, foundNearMs))
         : plain;
-      this.#readers.set(key, reader);
+      const points = hasPoints ? new PointGroups(all, this.labels) : undefined;
+      readers = points ? { reader: points.only(points.others), points } : { reader: all };
+      this.#readers.set(key, readers);
     }
-    return reader;
+    return readers;
   }
 
   vector(expr: Expr, grid: Grid, emit: Emit): void {
@@ -234,6 +252,15 @@ export class Evaluator implements EvalContext {
   }
 
   #selector(selector: VectorSelector, grid: Grid, emit: Emit, wantTimes: boolean): void {
+    const { lookbackMs } = this.plan.options;
+    const load = { keepStale: true, lookbackMs, ...selectorView(selectorUse(false), lookbackMs) };
+    const evaluate = (part: Grid, _: number, each: Emit): void =>
+      this.#overReader(selector, part, each, wantTimes);
+    evaluate(grid, 0, emit);
+    overPoints(this, { selector, rangeMs: 0, grid, load, evaluate }, emit);
+  }
+
+  #overReader(selector: VectorSelector, grid: Grid, emit: Emit, wantTimes: boolean): void {
     const { kernel } = this;
     const reader = this.readerOf(selector);
     const rangeMs = this.plan.options.lookbackMs;

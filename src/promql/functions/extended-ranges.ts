@@ -9,6 +9,7 @@ import type { Row } from "../engine/rows.ts";
 import type { Emit } from "../engine/series.ts";
 import { rangeView, selectorUse, selectorView, windowUse } from "../plan/downsampled.ts";
 import { type Grid, sampleBounds, windowEnds } from "../plan/grid.ts";
+import { overPoints } from "../points/over-points.ts";
 import type { Call, MatrixSelector, RangeModifier, VectorSelector } from "../syntax/ast.ts";
 import { FUNCTION_NAMES, type FunctionName, functionInfo } from "../syntax/functions.ts";
 
@@ -50,9 +51,13 @@ export function evaluateSmoothed(
   emit: Emit,
 ): void {
   const load = selectorView(selectorUse(true), context.plan.options.lookbackMs);
-  overEdges(context, { fn: "instant", selector, rangeMs: 0, load }, grid, (labels, row) => {
-    emit({ labels, dropName: false, ...row });
-  });
+  const evaluate = (part: Grid, _: number, each: Emit): void =>
+    overEdges(context, { fn: "instant", selector, rangeMs: 0, load }, part, (labels, row) => {
+      each({ labels, dropName: false, ...row });
+    });
+  evaluate(grid, 0, emit);
+  const use = { selector, rangeMs: 0, grid, load: { ...load, keepStale: false }, evaluate };
+  overPoints(context, use, emit);
 }
 
 interface EdgeRun {

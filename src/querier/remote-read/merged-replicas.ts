@@ -1,15 +1,16 @@
 /** Deduplicates replicas for remote read and `/federate`, by the same choice of samples as in queries. Runs on a worker thread. */
 import { Buffer } from "node:buffer";
+import type { Labels } from "../../model/labels.ts";
 import { dedupMarginMs } from "../../promql/dedup/margin.ts";
 import { lastingMarkers, pickSamples } from "../../promql/dedup/merge-replicas.ts";
 import { ReplicaReader } from "../../promql/dedup/replica-reader.ts";
 import { countBefore, splitMarkers } from "../../promql/dedup/track.ts";
 import { SetReader } from "../../promql/engine/set-reader.ts";
-import type { EncodedSeriesSet } from "../../storage/encoded-series.ts";
+import type { EncodedSeriesSet, SeriesLabels } from "../../storage/encoded-series.ts";
 import { SampleCodec } from "../../tsdb/block/sample-codec.ts";
 import { chunksOf } from "../../tsdb/block/series-chunks.ts";
 
-interface Part {
+export interface Part {
   readonly set: EncodedSeriesSet;
   readonly minTimeMs: number;
   readonly maxTimeMs: number;
@@ -23,7 +24,7 @@ interface Run {
   toMs: number;
 }
 
-const NEAR_MS = dedupMarginMs({ resolutionMaxMs: 0 });
+export const NEAR_MS = dedupMarginMs({ resolutionMaxMs: 0 });
 
 /**
  * The result shares its data with the part's set: a merged series consists of its replicas' chunks, clipped to the times that each
@@ -39,15 +40,9 @@ export function withMergedReplicas(
   const plain = new SetReader(set, undefined, part);
   const reader = new ReplicaReader(plain, replicaLabels, NEAR_MS);
   const codec = new SampleCodec();
-  const symbols = new Map<string, number>();
-  const [labels, labelOffsets, chunkOffsets] = [[] as number[], [0], [0]];
+  const chunkOffsets = [0];
   const [chunks, minTimesMs, maxTimesMs] = [[] as number[], [] as number[], [] as number[]];
   for (let merged = 0; merged < reader.seriesCount; merged++) {
-    for (const { name, value } of plain.table.toLabels(reader.labels(merged))) {
-      labels.push(symbols.getOrInsert(name, symbols.size));
-      labels.push(symbols.getOrInsert(value, symbols.size));
-    }
-    labelOffsets.push(labels.length / 2);
     const members = reader.members(merged);
     if (members.length > 1) members.forEach(onDecode);
     for (const { series, fromMs, toMs } of runsOf(codec, part, members, isInstant)) {
@@ -64,14 +59,9 @@ export function withMergedReplicas(
     }
     chunkOffsets.push(chunks.length);
   }
-  const texts = Array.from(symbols.keys(), (text) => Buffer.from(text));
-  let end = 0;
   return {
     seriesCount: reader.seriesCount,
-    symbolBytes: Buffer.concat(texts),
-    symbolOffsets: Uint32Array.from([0, ...texts.map(({ length }) => (end += length))]),
-    labelOffsets: Uint32Array.from(labelOffsets),
-    labels: Uint32Array.from(labels),
+    ...labelColumns(reader.seriesCount, (merged) => plain.table.toLabels(reader.labels(merged))),
     chunkOffsets: Uint32Array.from(chunkOffsets),
     chunkMinTimesMs: Float64Array.from(minTimesMs),
     chunkMaxTimesMs: Float64Array.from(maxTimesMs),
@@ -79,6 +69,26 @@ export function withMergedReplicas(
     chunkByteOffsets: Uint32Array.from(chunks, (chunk) => set.chunkByteOffsets[chunk] as number),
     chunkByteLengths: Uint32Array.from(chunks, (chunk) => set.chunkByteLengths[chunk] as number),
     data: set.data,
+  };
+}
+
+export function labelColumns(count: number, labelsOf: (series: number) => Labels): SeriesLabels {
+  const symbols = new Map<string, number>();
+  const [labels, labelOffsets] = [[] as number[], [0]];
+  for (let series = 0; series < count; series++) {
+    for (const { name, value } of labelsOf(series)) {
+      labels.push(symbols.getOrInsert(name, symbols.size));
+      labels.push(symbols.getOrInsert(value, symbols.size));
+    }
+    labelOffsets.push(labels.length / 2);
+  }
+  const texts = Array.from(symbols.keys(), (text) => Buffer.from(text));
+  let end = 0;
+  return {
+    symbolBytes: Buffer.concat(texts),
+    symbolOffsets: Uint32Array.from([0, ...texts.map(({ length }) => (end += length))]),
+    labelOffsets: Uint32Array.from(labelOffsets),
+    labels: Uint32Array.from(labels),
   };
 }
 

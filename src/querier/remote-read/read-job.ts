@@ -26,8 +26,8 @@ import {
   encodeTimeSeries,
   type ReadChunk,
 } from "../../wire/remote-read.ts";
-import { withMergedReplicas } from "./merged-replicas.ts";
 import { exposeNewest } from "./newest-samples.ts";
+import { visibleSeries } from "./visible-points.ts";
 
 export interface ReadJob {
   readonly kind: "remote-read";
@@ -77,7 +77,9 @@ export function runReadJob(
     const isInstant = typeof format === "object";
     const parts = job.parts.map((part) => ({
       ...part,
-      set: withMergedReplicas(part, isInstant, (series) => reserve(decodedBytes(part.set, series))),
+      set: visibleSeries(part, isInstant, (series, objectBytes) =>
+        reserve(series.reduce((sum, one) => sum + decodedBytes(part.set, one, objectBytes), 0)),
+      ),
     }));
     if (isInstant) return exposed({ ...job, parts }, format, reserve);
     if (format === "chunks") {
@@ -129,12 +131,12 @@ function sampleCount(set: EncodedSeriesSet): number {
 }
 
 /** A series is decoded whole, and its chunks may be a thousand times smaller. */
-function decodedBytes(set: EncodedSeriesSet, series: number): number {
+function decodedBytes(set: EncodedSeriesSet, series: number, objectBytes = 0): number {
   let bytes = 0;
   const end = set.chunkOffsets[series + 1] as number;
   for (let chunk = set.chunkOffsets[series] as number; chunk < end; chunk++) {
     const kind = isHistogramEncoding(set.chunkEncodings[chunk]) ? "histogram" : "float";
-    bytes += chunkSampleCount(set, chunk) * DECODED_BYTES[kind];
+    bytes += chunkSampleCount(set, chunk) * (DECODED_BYTES[kind] + objectBytes);
   }
   return bytes;
 }

@@ -4,6 +4,7 @@ import { must } from "../../base/assert.ts";
 import { OpError } from "../../base/errors.ts";
 import type { RequestBudget } from "../../base/work.ts";
 import type { Limits } from "../../model/limits.ts";
+import { SHIFT_MS_MAX } from "../../model/point-times.ts";
 import { tooMuchMemory } from "../../promql/engine/budget.ts";
 import type { QueryDeadline } from "../../query/deadline.ts";
 import { badData } from "../../query/errors.ts";
@@ -113,8 +114,11 @@ export class RemoteReader {
       if (range.minTimeMs > range.maxTimeMs) return emptySeriesSet();
       const set = await queryable.select(tenant, {
         ...range,
+        // An OTLP point is stored before its end.
+        minTimeMs: Math.max(range.minTimeMs - SHIFT_MS_MAX, earliest),
         matchers,
         policy,
+        keptParts: "otlp",
         ...(exposition !== undefined && replicaLabels.length === 0 && { hints: NEWEST_ONLY }),
         limits: selectLimits(limits),
         // The protocol has no warnings.

@@ -10,7 +10,6 @@ import { perform } from "../../base/work.ts";
 import { HIDDEN_LABELS, isHiddenLabel } from "../../model/hidden-labels.ts";
 import { METRIC_NAME } from "../../model/labels.ts";
 import type { Matcher } from "../../model/matchers.ts";
-import { SHIFT_MS_MAX } from "../../model/point-times.ts";
 import { visibleMatchers, visibleRequest } from "../../model/visible-matchers.ts";
 import { type EncodedSeriesSet, emptySeriesSet } from "../../storage/encoded-series.ts";
 import { hasLabelOf, withoutLabels } from "../../storage/hidden-parts.ts";
@@ -164,9 +163,9 @@ function showingHiddenLabels(request: SelectRequest): SelectRequest {
   return { ...request, labelsWanted: shown };
 }
 
-/** Parts are grouped by all their labels. An OTLP point is stored before its end, and the newest one may be that of another writer. */
+/** Parts are grouped by all their labels. The newest OTLP point may be that of another writer. */
 function forJoining(request: SelectRequest, seriesMax: number): SelectRequest {
-  const { hints, limits, minTimeMs, keptParts } = request;
+  const { hints, limits, keptParts } = request;
   // The rate of deltas is made from their sum.
   const aggregates = AGGREGATES.filter(
     (one) =>
@@ -174,7 +173,6 @@ function forJoining(request: SelectRequest, seriesMax: number): SelectRequest {
   );
   return {
     ...withEveryLabel(request),
-    minTimeMs: keptParts === "otlp" ? minTimeMs - SHIFT_MS_MAX : minTimeMs,
     limits: { ...limits, seriesMax },
     ...(hints && { hints: { ...hints, aggregates, newestOnly: undefined } }),
   };

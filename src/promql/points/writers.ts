@@ -1,0 +1,207 @@
+/**
+ * Divides the points of a series that several processes may send. Points with one start have one writer, and writers that follow each
+ * other in time form a lane, which is one series of the result:
+ *
+ *     lane 1    A ──●───●───●   C ──●───●        a restart
+ *     lane 2      B ──●───●───●───●───●          B overlaps both
+ *
+ * Each step looks at its own window only, so the result does not depend on how a query is split.
+ */
+import { comparePoints, type Point, readAt, type StepWindows, type Stretch } from "./point.ts";
+
+/** The value of `otel_start_time`, which is empty where there is one lane. */
+type LaneName = string;
+
+/** At these steps, each lane's points in the step's window are that step's series. */
+export interface LaneRun {
+  readonly steps: Stretch;
+  readonly lanes: ReadonlyMap<LaneName, readonly Point[]>;
+}
+
+export interface WriterOptions {
+  readonly windows: StepWindows;
+  /** Steps with 0 are left out. */
+  readonly isRead: Uint8Array;
+  /** At steps with 1, deltas have the plain labels and the plain samples. */
+  readonly hasDeltas: Uint8Array;
+  readonly isCounter: boolean;
+  readonly checkStop: () => void;
+}
+
+/** These are the numbers of the two writers that have no start. */
+const [PLAIN, STARTLESS] = [0, 1];
+
+/** This is what one window has of a writer. */
+interface Writer {
+  readonly number: number;
+  readonly startMs: number;
+  /** Processes that align their exports may have equal starts and ends. Their points are told apart by the rank of their values. */
+  readonly rank: number;
+  readonly firstEndMs: number;
+  lastEndMs: number;
+  lane?: Writer[];
+}
+
+/** A name for each writer's number. Undefined: all points are one lane. */
+type Names = Map<number, LaneName | undefined> | undefined;
+
+export class Writers {
+  readonly #points: readonly Point[];
+  readonly #numbers: Int32Array;
+  readonly #ranks = [0, 0];
+  /** For each point, this is the last index from which on the points up to it have an overlap, or -1. */
+  readonly #overlapFrom: Int32Array;
+
+  /** `plain` has the samples without a hidden label. They continue in the first lane. */
+  constructor(shared: readonly Point[], plain: readonly Point[]) {
+    const points = [...plain, ...shared].sort(comparePoints);
+    const isPlain = new Set(plain);
+    const byStart = new Map<number, number[]>();
+    this.#points = points;
+    this.#numbers = new Int32Array(points.length);
+    this.#overlapFrom = new Int32Array(points.length);
+    let [before, rank, overlapFrom] = [-1, 0, -1];
+    for (const [i, point] of points.entries()) {
+      const { startMs, endMs } = point;
+      if (startMs === undefined) this.#numbers[i] = isPlain.has(point) ? PLAIN : STARTLESS;
+      else {
+        const last = points[before];
+        rank = last?.endMs === endMs && last.startMs === startMs ? rank + 1 : 0;
+        const numbers = byStart.getOrInsertComputed(startMs, () => []);
+        this.#numbers[i] = numbers[rank] ??= this.#ranks.push(rank) - 1;
+        const isOther = last !== undefined && this.#numbers[before] !== this.#numbers[i];
+        if (isOther && !follows(last.endMs, startMs, endMs)) overlapFrom = before;
+        before = i;
+      }
+      this.#overlapFrom[i] = overlapFrom;
+    }
+  }
+
+  /** Neighbouring steps share a run as long as no writer changes its lane. */
+  *runs(options: WriterOptions): Generator<LaneRun> {
+    const { windows, isRead, hasDeltas, isCounter } = options;
+    let run: { steps: Stretch; points: Stretch; names: Names } | undefined;
+    for (let step = 0; step < isRead.length; step++) {
+      if (isRead[step] === 0) continue;
+      options.checkStop();
+      const points = readAt(this.#points, windows, step);
+      const names = this.#namesIn(points, hasDeltas[step] === 1, isCounter);
+      // An earlier step must not see the zero of a writer that it does not have.
+      const hasNewZero = (from: number): boolean =>
+        isCounter && this.#points.slice(from, points.to).some(({ isFromZero }) => isFromZero);
+      if (run?.steps.to === step && !hasNewZero(run.points.to) && adopts(run.names, names)) {
+        run.steps = { from: run.steps.from, to: step + 1 };
+        run.points = { from: run.points.from, to: points.to };
+        continue;
+      }
+      if (run !== undefined) yield { steps: run.steps, lanes: this.#lanes(run.points, run.names) };
+      run = { steps: { from: step, to: step + 1 }, points, names };
+    }
+    if (run !== undefined) yield { steps: run.steps, lanes: this.#lanes(run.points, run.names) };
+  }
+
+  #lanes({ from, to }: Stretch, names: Names): Map<LaneName, Point[]> {
+    const lanes = new Map<LaneName, Point[]>();
+    if (names === undefined) return lanes.set("", this.#points.slice(from, to));
+    for (let i = from; i < to; i++) {
+      const name = names.get(this.#numbers[i]!);
+      if (name !== undefined) lanes.getOrInsertComputed(name, () => []).push(this.#points[i]!);
+    }
+    return lanes;
+  }
+
+  #namesIn({ from, to }: Stretch, hasDeltas: boolean, isCounter: boolean): Names {
+    if (!hasDeltas && this.#overlapFrom[to - 1]! < from) return undefined;
+    const writers = new Map<number, Writer>();
+    const names: Names = new Map();
+    for (let i = from; i < to; i++) {
+      const [{ startMs, endMs }, number] = [this.#points[i]!, this.#numbers[i]!];
+      const known = writers.get(number);
+      if (startMs === undefined) names.set(number, undefined);
+      else if (known !== undefined) known.lastEndMs = endMs;
+      else {
+        const rank = this.#ranks[number]!;
+        writers.set(number, { number, startMs, rank, firstEndMs: endMs, lastEndMs: endMs });
+      }
+    }
+    const lanes = lanesOf([...writers.values()]);
+    const laneNames = namesOf(lanes);
+    for (const [i, lane] of lanes.entries())
+      for (const { number } of lane) names.set(number, laneNames[i]);
+    const first = laneNames[0] ?? "#0";
+    if (names.has(PLAIN) && !hasDeltas) names.set(PLAIN, first);
+    // In another writer's lane, a counter's point would be a false reset.
+    if (names.has(STARTLESS) && !(isCounter && lanes.length > 1)) names.set(STARTLESS, first);
+    return names;
+  }
+}
+
+function follows(lastEndMs: number, startMs: number, firstEndMs: number): boolean {
+  return lastEndMs <= startMs && lastEndMs < firstEndMs;
+}
+
+/** Adds `next` to the run's names, unless they contradict each other. */
+function adopts(names: Names, next: Names): boolean {
+  if (names === undefined || next === undefined) return names === next;
+  for (const [number, name] of next)
+    if (names.has(number) && names.get(number) !== name) return false;
+  for (const [number, name] of next) names.set(number, name);
+  return true;
+}
+
+/** Each writer continues the lane that ended last before its start. */
+function lanesOf(writers: Writer[]): Writer[][] {
+  writers.sort((a, b) => a.startMs - b.startMs || a.rank - b.rank);
+  const byEnd = writers.toSorted(
+    (a, b) => a.lastEndMs - b.lastEndMs || a.startMs - b.startMs || b.rank - a.rank,
+  );
+  const lanes: Writer[][] = [];
+  const ended: Writer[][] = [];
+  let at = 0;
+  for (const writer of writers) {
+    for (let one = byEnd[at]; one?.lane !== undefined; one = byEnd[++at]) {
+      if (!follows(one.lastEndMs, writer.startMs, writer.firstEndMs)) break;
+      ended.push(one.lane);
+    }
+    writer.lane = ended.pop() ?? [];
+    if (writer.lane.push(writer) === 1) lanes.push(writer.lane);
+  }
+  return lanes;
+}
+
+/**
+ * A lane is named after its newest writer. A gauge with delta temporality has a new start in each point, so such lanes are numbered
+ * instead, by when in their interval they export.
+ */
+function namesOf(lanes: readonly (readonly Writer[])[]): LaneName[] {
+  const chained: { readonly lane: number; readonly phaseMs: number }[] = [];
+  const names = lanes.map((writers, lane) => {
+    const { startMs, rank, firstEndMs, lastEndMs } = writers.at(-1)!;
+    if (firstEndMs === lastEndMs && startMs === writers.at(-2)?.lastEndMs) {
+      const intervalMs = 1000 * Math.max(1, Math.round((lastEndMs - startMs) / 1000));
+      chained.push({ lane, phaseMs: lastEndMs % intervalMs });
+    }
+    return rank === 0 ? `${startMs}` : `${startMs}#${rank + 1}`;
+  });
+  chained.sort((a, b) => a.phaseMs - b.phaseMs);
+  for (const [i, { lane }] of chained.entries()) names[lane] = `#${i + 1}`;
+  return names;
+}
+
+/** Prepares a lane for a function of counters: a new writer begins with a zero, unless the lane has a sample after its start. */
+export function withStartZeros(
+  lane: readonly Point[],
+  zeroLike: (point: Point, timeMs: number) => Point,
+): Point[] {
+  const points: Point[] = [];
+  for (const point of lane) {
+    const [last, { startMs, endMs }] = [points.at(-1), point];
+    if (last?.endMs === endMs) continue;
+    if (point.isFromZero && startMs !== undefined) {
+      const isFirst = last === undefined || (last.startMs !== startMs && last.endMs <= startMs);
+      if (isFirst) points.push(zeroLike(point, Math.min(startMs, endMs - 1)));
+    }
+    points.push(point);
+  }
+  return points;
+}

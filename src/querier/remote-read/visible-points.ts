@@ -1,0 +1,134 @@
+/** Turns the stored parts of OTLP points into the series that a range selector over the same time gives. Runs on a worker thread. */
+import { ByteWriter } from "../../base/byte-writer.ts";
+import { finish } from "../../base/work.ts";
+import type { EncodedChunk } from "../../kernel/host/chunk-kernel.ts";
+import { OTLP_LABEL } from "../../model/hidden-labels.ts";
+import { RESET_HINT } from "../../model/histogram.ts";
+import { ReplicaReader } from "../../promql/dedup/replica-reader.ts";
+import { writeMarker } from "../../promql/dedup/track.ts";
+import type { LabelSet } from "../../promql/engine/label-table.ts";
+import { SetReader } from "../../promql/engine/set-reader.ts";
+import {
+  comparePoints,
+  POINT_BYTES,
+  type Point,
+  sampleAt,
+  withDistinctEnds,
+} from "../../promql/points/point.ts";
+import { PointGroups } from "../../promql/points/point-groups.ts";
+import { type GroupPoints, readGroup, type SampleSource } from "../../promql/points/read-points.ts";
+import { Writers } from "../../promql/points/writers.ts";
+import type { EncodedSeriesSet } from "../../storage/encoded-series.ts";
+import { hasLabelOf } from "../../storage/hidden-parts.ts";
+import { withChunks } from "../../storage/reconcile.ts";
+import { withSeries } from "../../storage/series-shard.ts";
+import { histogramAt, rankAt, SampleCodec, type Samples } from "../../tsdb/block/sample-codec.ts";
+import { chunksOf } from "../../tsdb/block/series-chunks.ts";
+import { decodeHistogram } from "../../wire/histogram.ts";
+import { labelColumns, NEAR_MS, type Part, withMergedReplicas } from "./merged-replicas.ts";
+
+/** Appended to a histogram's message with a hint after it, this overrides the hint in the message. */
+const HINT_FIELD = 14 << 3;
+
+/**
+ * Returns the part's series with merged replicas and without hidden labels. `onDecode` is told the series of the part's set that are
+ * about to be in memory together, and the bytes of objects for each of their samples. It may throw.
+ */
+export function visibleSeries(
+  part: Part,
+  isInstant: boolean,
+  onDecode: (series: readonly number[], objectBytes: number) => void,
+): EncodedSeriesSet {
+  const { set, replicaLabels = [], minTimeMs } = part;
+  const merged = withMergedReplicas(part, isInstant, (series) => onDecode([series], 0));
+  if (!hasLabelOf(set, [OTLP_LABEL])) return merged;
+  const plain = new SetReader(set, undefined, part);
+  // Its series have the same numbers as those of `merged`.
+  const all = replicaLabels.length === 0 ? plain : new ReplicaReader(plain, replicaLabels, NEAR_MS);
+  const groups = new PointGroups(all, plain.table);
+  const codec = new SampleCodec();
+  const source: SampleSource = {
+    values: (member, range, isDelta) =>
+      pointsOf(codec.decode(chunksOf(set, member, range)), isDelta),
+    starts: (member, range) => {
+      const { times, values } = codec.decode(chunksOf(set, member, range));
+      return { times: times.slice(), values: values.slice() };
+    },
+    ordinary: (series, range) => pointsOf(codec.decode(chunksOf(merged, series, range)), false),
+  };
+  const kept = [...groups.others];
+  const labels = kept.map((series) => all.labels(series));
+  const replaced = new Map<number, readonly EncodedChunk[]>();
+  for (const group of groups.groups) {
+    const started = group.started.map(({ series }) => series);
+    const ordinary = group.plain === undefined ? started : [group.plain, ...started];
+    onDecode(
+      [
+        ...[...group.deltas, ...group.shared].map(({ values }) => values),
+        ...ordinary.flatMap((series) => all.members(series)),
+      ],
+      POINT_BYTES,
+    );
+    const points = readGroup(group, source, part);
+    for (const [name, lane] of lanesOf(points, part)) {
+      replaced.set(kept.length, codec.encodeCopies(samplesOf(withDistinctEnds(lane, minTimeMs))));
+      kept.push(group.labelled);
+      labels.push(groups.labels(group, name));
+    }
+    for (const series of points.shared.length === 0 ? started : []) {
+      kept.push(series);
+      labels.push(all.labels(series));
+    }
+  }
+  const chosen = finish(withSeries(merged, Uint32Array.from(kept)));
+  return {
+    ...chosen,
+    ...finish(withChunks(chosen, replaced)),
+    ...labelColumns(labels.length, (series) => plain.table.toLabels(labels[series] as LabelSet)),
+  };
+}
+
+/** The whole time of the read is one window. */
+function lanesOf(
+  { deltas, shared, started, plain }: GroupPoints,
+  { minTimeMs, maxTimeMs }: Part,
+): [name: string, points: readonly Point[]][] {
+  const runs = new Writers([...started, ...shared], plain).runs({
+    windows: { firstEndMs: maxTimeMs, endStepMs: 0, rangeMs: maxTimeMs - minTimeMs + 1 },
+    isRead: Uint8Array.of(Number(shared.length > 0)),
+    hasDeltas: Uint8Array.of(Number(deltas.length > 0)),
+    isCounter: false,
+    checkStop: () => {},
+  });
+  const lanes = [...runs].flatMap((run) => [...run.lanes]);
+  const hasPlain = deltas.length > 0 || (shared.length === 0 && plain.length > 0);
+  return hasPlain ? [["", [...plain, ...deltas].sort(comparePoints)], ...lanes] : lanes;
+}
+
+/** A stored hint compares a histogram with its neighbour, which may be another writer's. */
+function pointsOf(samples: Samples, isDelta: boolean): Point[] {
+  const hint = isDelta ? RESET_HINT.gauge : RESET_HINT.unknown;
+  return Array.from(samples.times, (timeMs, i) => {
+    if (rankAt(samples, i) === 0) return { ...sampleAt(timeMs, Number.NaN), isStale: true };
+    const message = histogramAt(samples, i);
+    if (message === undefined) return sampleAt(timeMs, samples.values[i] as number);
+    const hinted = new Uint8Array(message.length + 2);
+    hinted.set(message);
+    hinted.set([HINT_FIELD, hint], message.length);
+    return sampleAt(timeMs, decodeHistogram(message).histogram.count, hinted);
+  });
+}
+
+function samplesOf(points: readonly Point[]): Samples {
+  const times = Float64Array.from(points, ({ endMs }) => endMs);
+  const values = Float64Array.from(points, ({ value }) => value);
+  const offsets = new Uint32Array(points.length + 1);
+  const messages = new ByteWriter();
+  for (const [i, { isStale, histogram }] of points.entries()) {
+    if (isStale) writeMarker(values, i);
+    if (histogram !== undefined) messages.append(histogram);
+    offsets[i + 1] = messages.length;
+  }
+  const histograms = messages.length === 0 ? undefined : { offsets, bytes: messages.written };
+  return { times, values, histograms };
+}
