@@ -148,14 +148,15 @@ function blocksOf({ inventory: { metas, marks }, plan }: TenantReview): Block[] 
     else if (cause?.reason === "replaced")
       fate = cause.edits.deletions.length > 0 || cause.edits.expiry ? "cut" : "replaced";
     const labels = JSON.stringify(externalLabels(meta));
+    const { numSamples, numSeries, numUncountedSamples = 0, numUncountedSeries = 0 } = meta.stats;
     const isCopy = resolutionOf(meta) > 0;
     return {
       ulid: meta.ulid,
       stream: labels === "{}" ? "" : hash("sha256", labels, "base64url").slice(0, 11),
       from_ms: meta.minTimeMs,
       until_ms: meta.maxTimeMs,
-      samples: windowMsOf(meta) > 0 ? 0 : meta.stats.numSamples,
-      series: meta.stats.numSeries,
+      samples: windowMsOf(meta) > 0 ? 0 : Math.max(0, numSamples - numUncountedSamples),
+      series: Math.max(0, numSeries - numUncountedSeries),
       shard: shardOf(meta),
       sources: isCopy ? [meta.ulid] : sourcesOf(meta),
       fate,

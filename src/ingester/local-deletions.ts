@@ -19,6 +19,7 @@ import { ulidTimeMs } from "../base/ulid.ts";
 import { untilAborted } from "../base/until-aborted.ts";
 import type { BucketTrust } from "../blocks/bucket-trust.ts";
 import { type PastDeletion, readDeletionHistory } from "../blocks/deletions/deletions-store.ts";
+import { NO_SERIES, visibleMatchers } from "../model/visible-matchers.ts";
 import type { Bucket } from "../objstore/bucket.ts";
 import { isBucketDown } from "../objstore/errors.ts";
 import { parseSeriesSelector } from "../promql/syntax/series-selector.ts";
@@ -296,6 +297,6 @@ function rangesOf({ id, selectors, minTimeMs, ...rest }: PastDeletion): DeletedR
     id,
     minTimeMs,
     maxTimeMs,
-    matchers: parseSeriesSelector(text),
+    matchers: visibleMatchers(parseSeriesSelector(text)) ?? NO_SERIES,
   }));
 }

@@ -3,6 +3,7 @@ import { OpError } from "../base/errors.ts";
 import { compileMatcher } from "./compiled-matcher.ts";
 import { checkMatcherCount } from "./matcher-limits.ts";
 import { type Matcher, quoteRegex } from "./matchers.ts";
+import { visibleMatchers } from "./visible-matchers.ts";
 
 /** A series must match one of them. */
 export type Selectors = readonly (readonly Matcher[])[];
@@ -23,7 +24,10 @@ export function permittedSelectors(
 ): Selectors | undefined {
   let permitted: Selectors | undefined;
   for (const entry of policy ?? []) {
-    const own = entry.filter((matchers) => isFor(matchers, tenant)).map(withoutTenant);
+    const own = entry
+      .filter((matchers) => isFor(matchers, tenant))
+      .map((matchers) => visibleMatchers(withoutTenant(matchers)))
+      .filter((matchers) => matchers !== undefined);
     if (own.some((matchers) => matchers.length === 0)) continue;
     if (own.length * (permitted?.length ?? 1) > POLICY_SELECTORS_MAX) {
       const message = `the label policy has more than ${POLICY_SELECTORS_MAX} selectors for the tenant "${tenant}"; join some with a regular expression`;

@@ -6,6 +6,8 @@ import type { Matcher } from "./matchers.ts";
 
 const EVERY_SERIES: Matcher = { name: METRIC_NAME, type: "!=", value: "" };
 
+export const NO_SERIES: readonly Matcher[] = [EVERY_SERIES, { ...EVERY_SERIES, type: "=" }];
+
 /** Returns undefined if the matchers ask for a value of a hidden label. */
 export function visibleMatchers(matchers: readonly Matcher[]): readonly Matcher[] | undefined {
   const hidden = matchers.filter(({ name }) => isHiddenLabel(name));

@@ -1,10 +1,10 @@
 /** Finds the stored parts of series: those that differ only in hidden labels (docs/internals/formats/hidden-labels.md). */
 import { Buffer } from "node:buffer";
+import { decodeText } from "../base/short-text.ts";
 import { inSteps, type Work } from "../base/work.ts";
-import { HIDDEN_LABELS, OTLP_LABEL, REVISION_LABEL } from "../model/hidden-labels.ts";
+import { HIDDEN_LABELS, isStartsPart, OTLP_LABEL, REVISION_LABEL } from "../model/hidden-labels.ts";
 import type { EncodedSeriesSet, SeriesLabels } from "./encoded-series.ts";
 import { SymbolTable } from "./symbol-table.ts";
-import { SymbolTexts } from "./symbol-texts.ts";
 
 const STEP_SERIES = 512;
 const STEP_SYMBOLS = 4096;
@@ -44,30 +44,56 @@ export function hasLabelOf(set: SeriesLabels, names: readonly string[] = HIDDEN_
   return false;
 }
 
+export function partOf(set: SeriesLabels, series: number): Part {
+  const { labels, labelOffsets, symbolBytes, symbolOffsets } = set;
+  const valueAfter = (at: number): string => {
+    const symbol = labels[at + 1] as number;
+    return decodeText(symbolBytes, symbolOffsets[symbol], symbolOffsets[symbol + 1]);
+  };
+  const part = { series, revision: 0, otlp: "" };
+  const end = 2 * (labelOffsets[series + 1] as number);
+  for (let at = 2 * (labelOffsets[series] as number); at < end; at += 2) {
+    const name = labels[at] as number;
+    if (isSymbol(set, name, REVISION_LABEL)) part.revision = Number(valueAfter(at)) || 0;
+    else if (isSymbol(set, name, OTLP_LABEL)) part.otlp = valueAfter(at);
+  }
+  return part;
+}
+
+/** Limits and bills leave out revisions and OTLP starts, which belong to other series. */
+export function isUncounted({ revision, otlp }: Part): boolean {
+  return revision > 0 || isStartsPart(otlp);
+}
+
+function isSymbol(
+  { symbolBytes, symbolOffsets }: SeriesLabels,
+  symbol: number,
+  ascii: string,
+): boolean {
+  const from = symbolOffsets[symbol] as number;
+  if (symbolOffsets[symbol + 1] !== from + ascii.length) return false;
+  for (let at = 0; at < ascii.length; at++) {
+    if (symbolBytes[from + at] !== ascii.charCodeAt(at)) return false;
+  }
+  return true;
+}
+
 /** Groups the series by their visible labels, in the order in which they first occur. The set must have all labels. */
 export function* partsOfSeries(set: EncodedSeriesSet): Work<Part[][]> {
   yield GROUPED_BYTES * set.seriesCount + 2 * set.symbolBytes.length;
   const { labels, labelOffsets } = set;
   const numbers = yield* distinctNumbers(set);
-  const revisionNames = symbolsOfText(set, REVISION_LABEL);
-  const otlpNames = symbolsOfText(set, OTLP_LABEL);
-  const texts = new SymbolTexts(set);
-  const known = new Map<number, string>();
-  const textOf = (symbol: number): string =>
-    known.getOrInsertComputed(symbol, () => texts.text(symbol));
+  const hidden = HIDDEN_LABELS.flatMap((name) => symbolsOfText(set, name));
   const groups = new Map<string, Part[]>();
   yield* inSteps(set.seriesCount, STEP_SERIES, (from, to) => {
     for (let series = from; series < to; series++) {
-      const part = { series, revision: 0, otlp: "" };
       const visible: number[] = [];
       const end = 2 * (labelOffsets[series + 1] as number);
       for (let at = 2 * (labelOffsets[series] as number); at < end; at += 2) {
         const [name, value] = [labels[at] as number, labels[at + 1] as number];
-        if (revisionNames.includes(name)) part.revision = Number(textOf(value)) || 0;
-        else if (otlpNames.includes(name)) part.otlp = textOf(value);
-        else visible.push(numbers[name] as number, numbers[value] as number);
+        if (!hidden.includes(name)) visible.push(numbers[name] as number, numbers[value] as number);
       }
-      groups.getOrInsert(visible.join(), []).push(part);
+      groups.getOrInsert(visible.join(), []).push(partOf(set, series));
     }
   });
   return [...groups.values()];

@@ -70,7 +70,7 @@ export function* onlyShard(
 
 const STEP_SERIES = 512;
 
-/** These series of the set, each once, in this order. Its bytes stay as they are. */
+/** These series of the set, in this order. Its bytes stay as they are. */
 export function* withSeries(set: EncodedSeriesSet, series: Uint32Array): Work<EncodedSeriesSet> {
   const labels = yield* rowsOf(set.labelOffsets, series);
   const chunks = yield* rowsOf(set.chunkOffsets, series);
@@ -98,7 +98,9 @@ function* rowsOf(
   offsets: Uint32Array,
   series: Uint32Array,
 ): Work<{ readonly offsets: Uint32Array; readonly rows: Uint32Array }> {
-  const rows = new Uint32Array(offsets.at(-1) as number);
+  let length = 0;
+  for (const place of series) length += (offsets[place + 1] as number) - (offsets[place] as number);
+  const rows = new Uint32Array(length);
   let count = 0;
   const kept = new Uint32Array(series.length + 1);
   yield* inSteps(series.length, STEP_SERIES, (from, to) => {
@@ -110,5 +112,5 @@ function* rowsOf(
       kept[i + 1] = count;
     }
   });
-  return { offsets: kept, rows: rows.subarray(0, count) };
+  return { offsets: kept, rows };
 }

@@ -41,6 +41,7 @@ test("an extra_label that cannot be set refuses the write [slow]", async (t) => 
       ["team=&%65xtra_label=team=a", /another extra_label/],
       ["team", /expected NAME=VALUE/],
       ["__name__=x", /same name/],
+      ["__revision__=1", /Muninn reserves/],
       [many, /at most 16/],
       [`a=${"x".repeat(2048)}`, /2048 bytes/],
     ] as const) {

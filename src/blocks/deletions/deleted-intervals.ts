@@ -2,6 +2,7 @@ import { overlaps, type TimeRange } from "../../base/time-range.ts";
 import { type CompiledMatcher, compileMatcher } from "../../model/compiled-matcher.ts";
 import { type Labels, labelValue } from "../../model/labels.ts";
 import type { Matcher } from "../../model/matchers.ts";
+import { NO_SERIES, visibleMatchers } from "../../model/visible-matchers.ts";
 import { parseSeriesSelector } from "../../promql/syntax/series-selector.ts";
 import type { EncodedSeriesSet } from "../../storage/encoded-series.ts";
 import { valueIn } from "../../storage/external-matchers.ts";
@@ -11,7 +12,7 @@ import { SeriesMatcher } from "./series-matcher.ts";
 
 export type ExternalLabels = Readonly<Record<string, string>>;
 
-/** Series as PromQL selects them, found in sets. */
+/** Series as PromQL selects them, found in sets. A selector takes all parts of a series, or none. */
 export class SeriesSelector {
   readonly text: string;
   readonly parsed: readonly Matcher[];
@@ -24,7 +25,7 @@ export class SeriesSelector {
    * Throws OpError "bad-data" for a text that selects no series.
    */
   constructor(text: string, external: ExternalLabels = {}) {
-    this.parsed = parseSeriesSelector(text);
+    this.parsed = visibleMatchers(parseSeriesSelector(text)) ?? NO_SERIES;
     this.text = text;
     this.matchers = this.parsed.map((matcher) => compileMatcher(matcher));
     this.#inSets = this.matchers.map((one) => new SeriesMatcher(one, valueIn(external, one.name)));

@@ -1,5 +1,6 @@
 /** A pending series deletion would also delete what is written into its range now, such as corrected samples. Writers refuse those. */
 import { inclusive, overlaps } from "../../base/time-range.ts";
+import { NO_SERIES, visibleMatchers } from "../../model/visible-matchers.ts";
 import { parseSeriesSelector } from "../../promql/syntax/series-selector.ts";
 import { storedMatcherSets } from "../../storage/external-matchers.ts";
 import type { Block } from "../../tsdb/block/block.ts";
@@ -34,7 +35,7 @@ export async function deletionsReaching(
     for (const deletion of touching) {
       const { selectors, minTimeMs, maxTimeMs } = deletion;
       const matcherSets = selectors.flatMap((text) =>
-        storedMatcherSets(parseSeriesSelector(text), labels),
+        storedMatcherSets(visibleMatchers(parseSeriesSelector(text)) ?? NO_SERIES, labels),
       );
       if (matcherSets.length === 0) continue;
       const request = { matcherSets, minTimeMs, maxTimeMs, seriesMax: 0, limit: 1 };

@@ -19,6 +19,7 @@ import type { ValueConflicts } from "../../tsdb/block/value-conflicts.ts";
 import { downsample } from "../../tsdb/downsample/downsample.ts";
 import { containsCopy } from "../merge/contains-copy.ts";
 import { expectedDigests, UnsupportedChunksError } from "../merge/expected-digests.ts";
+import { keptSamplesOf } from "../merge/kept-samples.ts";
 import { type MergeOutput, mergeBlocks } from "../merge/merge-blocks.ts";
 import { mergeSource } from "../merge/merge-source.ts";
 import { SeriesEdits } from "../merge/series-edits.ts";
@@ -141,13 +142,15 @@ async function merge(
 ): Promise<BlockMeta[]> {
   const downsamples = downsampleToMs > 0;
   const digests = await expectedDigests(blocks, { shardCount: outputs.length, edits, downsamples });
-  const sources = blocks.map((block): SeriesSource => {
+  const kept = downsamples ? await Promise.all(blocks.map(keptSamplesOf)) : [];
+  const sources = blocks.map((block, at): SeriesSource => {
     if (!downsamples) return mergeSource(block, blocks.length);
     return downsample(block, {
       fromMs: windowMsOf(block.meta),
       toMs: downsampleToMs,
       minTimeMs: range.minTimeMs,
       isByDay: isLossless(block.meta),
+      keptSamples: kept[at],
     });
   });
   const metas = await mergeBlocks(files, sources, outputs, edits, inputs.some(isCut), conflicts);

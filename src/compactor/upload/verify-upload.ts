@@ -10,6 +10,7 @@ import { openLocalBlock } from "../../tsdb/block/local-block.ts";
 import { ChunkMerger } from "../../tsdb/block/merge-chunks.ts";
 import { checkForeignPostings } from "../../tsdb/block/postings-check.ts";
 import { representedSamples } from "../../tsdb/block/sample-counts.ts";
+import { UncountedParts } from "../../tsdb/block/uncounted-parts.ts";
 
 export interface VerifyTask {
   readonly verify: string;
@@ -44,6 +45,7 @@ export async function verifyUpload(files: FileSystem, task: VerifyTask): Promise
     const shard = shardNamed(block.meta.thanos?.labels[SHARD_LABEL] ?? "");
     const merger = new ChunkMerger();
     const stats = { numSamples: 0, numSeries: 0, numChunks: 0 };
+    const uncounted = new UncountedParts();
     let { minTimeMs, maxTimeMs } = block.meta;
     for await (const { set } of block.scan()) {
       if (task.isStored) continue;
@@ -53,6 +55,7 @@ export async function verifyUpload(files: FileSystem, task: VerifyTask): Promise
         throw new CorruptionError(`invalid block: ${problem}`, where);
       }
       const distinct = merger.merge(set);
+      uncounted.add(distinct);
       for (let chunk = 0; chunk < distinct.chunkEncodings.length; chunk++) {
         stats.numSamples += representedSamples(distinct, chunk);
       }
@@ -62,7 +65,8 @@ export async function verifyUpload(files: FileSystem, task: VerifyTask): Promise
       stats.numChunks += set.chunkEncodings.length;
     }
     await checkForeignPostings(block);
-    return task.isStored ? block.meta : { ...block.meta, minTimeMs, maxTimeMs, stats };
+    if (task.isStored) return block.meta;
+    return { ...block.meta, minTimeMs, maxTimeMs, stats: { ...stats, ...uncounted.stats } };
   } finally {
     await local.close();
   }

@@ -118,7 +118,6 @@ export class RemoteReader {
         minTimeMs: Math.max(range.minTimeMs - SHIFT_MS_MAX, earliest),
         matchers,
         policy,
-        keptParts: "otlp",
         ...(exposition !== undefined && replicaLabels.length === 0 && { hints: NEWEST_ONLY }),
         limits: selectLimits(limits),
         // The protocol has no warnings.

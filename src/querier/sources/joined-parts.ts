@@ -1,6 +1,6 @@
 /**
- * Presents the parts of a series, which differ only in hidden labels, as one series. A read that finds a hidden label is repeated in the
- * form that joining needs, and the metric is remembered so that its next read has that form at once.
+ * Hides the hidden labels and applies revisions. Only `select` returns OTLP parts, which src/promql/points joins. A read that finds a
+ * hidden label is repeated in the form that joining needs, and the metric is remembered so that its next read has that form.
  */
 import type { Clock } from "../../base/clock.ts";
 import { OpError } from "../../base/errors.ts";
@@ -34,7 +34,7 @@ const REMEMBERED_MS = 10 * 60_000;
 const PARTS_PER_SERIES_MAX = 16;
 
 /** A select of one shard rejects with this, because the parts of a series hash to different shards. */
-export const PARTS_IN_OTHER_SHARDS = new OpError("internal", "the query cannot be sharded");
+export const PARTS_IN_OTHER_SHARDS = new Error("the query cannot be sharded");
 
 export class JoinedParts implements Queryable {
   readonly #source: Queryable;
@@ -48,7 +48,7 @@ export class JoinedParts implements Queryable {
   }
 
   async select(tenant: string, original: SelectRequest): Promise<EncodedSeriesSet> {
-    if (original.keptParts === "all") return await this.#source.select(tenant, original);
+    if (original.keepsRevisions) return await this.#source.select(tenant, original);
     const matchers = visibleMatchers(original.matchers);
     if (matchers === undefined) return emptySeriesSet();
     const request = { ...original, matchers };
@@ -68,7 +68,7 @@ export class JoinedParts implements Queryable {
     if (hasLabelOf(stored)) {
       this.#seenMs.set(key, this.#clock.monotonicMs());
       if (request.shard !== undefined) throw PARTS_IN_OTHER_SHARDS;
-      set = await perform(joinParts(stored, request.keptParts === "otlp"), request.budget);
+      set = await perform(joinParts(stored), request.budget);
     }
     checkSelectLimits({ series: set.visibleSeriesCount ?? set.seriesCount }, request.limits);
     return set;
@@ -165,11 +165,10 @@ function showingHiddenLabels(request: SelectRequest): SelectRequest {
 
 /** Parts are grouped by all their labels. The newest OTLP point may be that of another writer. */
 function forJoining(request: SelectRequest, seriesMax: number): SelectRequest {
-  const { hints, limits, keptParts } = request;
+  const { hints, limits } = request;
   // The rate of deltas is made from their sum.
   const aggregates = AGGREGATES.filter(
-    (one) =>
-      hints?.aggregates.includes(one) || (keptParts === "otlp" && ["count", "sum"].includes(one)),
+    (one) => hints?.aggregates.includes(one) || one === "count" || one === "sum",
   );
   return {
     ...withEveryLabel(request),

@@ -88,6 +88,8 @@ const metaSchema = z.object({
       numSeries: count.optional(),
       numChunks: count.optional(),
       numTombstones: count.optional(),
+      numUncountedSeries: count.optional(),
+      numUncountedSamples: count.optional(),
     }),
   ),
   // Prometheus loads a block without these too.
@@ -122,6 +124,10 @@ export function parseBlockMeta(bytes: Uint8Array, file: string): BlockMeta {
       numSeries: stats?.numSeries ?? 0,
       numChunks: stats?.numChunks ?? 0,
       ...(stats?.numTombstones !== undefined && { numTombstones: stats.numTombstones }),
+      ...(stats?.numUncountedSeries !== undefined && {
+        numUncountedSeries: stats.numUncountedSeries,
+        numUncountedSamples: stats.numUncountedSamples ?? 0,
+      }),
     },
     compaction: {
       level: compaction?.level ?? 1,

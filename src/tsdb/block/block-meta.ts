@@ -62,6 +62,9 @@ export interface BlockStats {
   readonly numSeries: number;
   readonly numChunks: number;
   readonly numTombstones?: number;
+  /** These count the revisions and OTLP starts among the above, and are absent without any. */
+  readonly numUncountedSeries?: number;
+  readonly numUncountedSamples?: number;
 }
 
 export interface CompactionHistory {

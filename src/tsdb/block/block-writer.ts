@@ -9,6 +9,7 @@ import { ChunkWriter } from "./chunk-writer.ts";
 import { formatBlockMeta } from "./format-block-meta.ts";
 import { IndexWriter } from "./index-writer.ts";
 import type { SeriesSource } from "./series-source.ts";
+import { UncountedParts } from "./uncounted-parts.ts";
 
 /** What of meta.json does not follow from the series. */
 export interface BlockDescription {
@@ -38,6 +39,7 @@ export class BlockWriter {
   readonly #directory: string;
   readonly #index: IndexWriter;
   readonly #chunks: ChunkWriter;
+  readonly #uncounted = new UncountedParts();
 
   private constructor(
     fileSystem: FileSystem,
@@ -81,6 +83,7 @@ export class BlockWriter {
   /** The next series. Those without chunks are left out. */
   async add(set: EncodedSeriesSet): Promise<void> {
     assert(!set.chunkEncodings.includes(CHUNK_ENCODING.raw), "a block holds no raw samples");
+    this.#uncounted.add(set);
     const chunkRefs = this.#chunks.add(set);
     await this.#chunks.flush();
     await this.#index.addSeries(set, chunkRefs);
@@ -99,6 +102,7 @@ export class BlockWriter {
         numSamples: chunks.sampleCount,
         numSeries: index.seriesCount,
         numChunks: chunks.chunkCount,
+        ...this.#uncounted.stats,
       },
       compaction: description.compaction,
       thanos: {

@@ -1,7 +1,7 @@
 /** Joins the stored parts of series (docs/internals/formats/hidden-labels.md). Only the chunks that a revision overlaps are decoded. */
 import type { Work } from "../../base/work.ts";
 import type { EncodedChunk } from "../../kernel/host/chunk-kernel.ts";
-import { HIDDEN_LABELS, isStartsPart, REVISION_LABEL } from "../../model/hidden-labels.ts";
+import { REVISION_LABEL } from "../../model/hidden-labels.ts";
 import type { EncodedSeriesSet } from "../../storage/encoded-series.ts";
 import { type Part, partsOfSeries, withoutLabels } from "../../storage/hidden-parts.ts";
 import { withChunks } from "../../storage/reconcile.ts";
@@ -21,19 +21,15 @@ interface RevisedChunk extends EncodedChunk {
 /** Each thread has one, from its first revision on. */
 let codec: SampleCodec | undefined;
 
-/**
- * Returns one series for each group of parts, without hidden labels and without the starts of OTLP points. With `keepsOtlpParts` only
- * revisions are joined. The set must have all labels. Throws OpError "corruption".
- */
-export function* joinParts(set: EncodedSeriesSet, keepsOtlpParts = false): Work<EncodedSeriesSet> {
+/** Applies revisions and removes their label. OTLP parts stay apart. The set must have all labels. Throws OpError "corruption". */
+export function* joinParts(set: EncodedSeriesSet): Work<EncodedSeriesSet> {
   const visible = yield* partsOfSeries(set);
   const kept: number[] = [];
   const replaced = new Map<number, readonly EncodedChunk[]>();
   const warnings = new Set(set.warnings);
   for (const [index, group] of visible.entries()) {
     const byOtlp = group.length === 1 ? [group] : Map.groupBy(group, ({ otlp }) => otlp).values();
-    const joined = keepsOtlpParts ? byOtlp : [group.filter(({ otlp }) => !isStartsPart(otlp))];
-    for (const parts of joined) {
+    for (const parts of byOtlp) {
       const [first] = parts;
       if (first === undefined) continue;
       if (parts.length > 1) replaced.set(kept.length, yield* joinedChunks(set, parts, warnings));
@@ -43,7 +39,7 @@ export function* joinParts(set: EncodedSeriesSet, keepsOtlpParts = false): Work<
   }
   const chosen = yield* withSeries(set, Uint32Array.from(kept));
   return {
-    ...(yield* withoutLabels(chosen, keepsOtlpParts ? [REVISION_LABEL] : HIDDEN_LABELS)),
+    ...(yield* withoutLabels(chosen, [REVISION_LABEL])),
     ...(replaced.size > 0 && (yield* withChunks(chosen, replaced))),
     ...(kept.length > visible.length && { visibleSeriesCount: visible.length }),
     ...(warnings.size > 0 && { warnings: [...warnings] }),

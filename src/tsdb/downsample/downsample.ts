@@ -22,7 +22,14 @@ export interface DownsampleOptions {
   readonly minTimeMs?: number;
   /** Chunks end with each UTC day, so that the result does not depend on how many days were merged into the source. */
   readonly isByDay?: boolean;
+  readonly keptSamples?: KeptSamples | undefined;
 }
+
+/** Returns the test for the chunks of a series whose samples are copied, or undefined if it has none. */
+export type KeptSamples = (
+  set: EncodedSeriesSet,
+  series: number,
+) => ((chunk: number) => boolean) | undefined;
 
 /** As Prometheus and Thanos make theirs, about. */
 const WINDOWS_PER_CHUNK = 120;
@@ -53,6 +60,7 @@ class Downsampler {
   readonly #toMs: number;
   readonly #minTimeMs: number;
   readonly #isByDay: boolean;
+  readonly #keptSamples: KeptSamples | undefined;
   readonly #windowsPerChunk: number;
   readonly #table: WindowTable;
   readonly #chunk = new ByteWriter();
@@ -63,13 +71,14 @@ class Downsampler {
   #copiedUntilMs = -Infinity;
 
   constructor(
-    { fromMs, toMs, minTimeMs = -Infinity, isByDay = false }: DownsampleOptions,
+    { fromMs, toMs, minTimeMs = -Infinity, isByDay = false, keptSamples }: DownsampleOptions,
     windowsPerChunk: number,
   ) {
     this.#fromMs = fromMs;
     this.#toMs = toMs;
     this.#minTimeMs = minTimeMs;
     this.#isByDay = isByDay;
+    this.#keptSamples = keptSamples;
     this.#spans = new WindowSpans(toMs);
     this.#windowsPerChunk = windowsPerChunk;
     this.#table = new WindowTable(toMs);
@@ -83,8 +92,9 @@ class Downsampler {
     const chunkOffsets = new Uint32Array(set.seriesCount + 1);
     for (let series = 0; series < set.seriesCount; series++) {
       const end = set.chunkOffsets[series + 1] as number;
+      const isKept = this.#keptSamples?.(set, series);
       for (let chunk = set.chunkOffsets[series] as number; chunk < end; chunk++) {
-        this.#read(set, chunk, output);
+        this.#read(set, chunk, output, isKept?.(chunk) === true);
         if (chunk + 1 < end && !(this.#isByDay && endsDay(set, chunk))) continue;
         this.#flush(output);
         this.#copiedUntilMs = -Infinity;
@@ -102,7 +112,7 @@ class Downsampler {
     this.#spans = new WindowSpans(this.#toMs);
   }
 
-  #read(set: EncodedSeriesSet, chunk: number, output: ChunkList): void {
+  #read(set: EncodedSeriesSet, chunk: number, output: ChunkList, isKept: boolean): void {
     const encoding = set.chunkEncodings[chunk] as number;
     const offset = set.chunkByteOffsets[chunk] as number;
     const length = set.chunkByteLengths[chunk] as number;
@@ -119,7 +129,8 @@ class Downsampler {
     } else {
       const encoded = { encoding, data: set.data, offset, length, minTimeMs, maxTimeMs };
       const samples = this.#kernel.decode([encoded]);
-      if (encoding === CHUNK_ENCODING.packed) this.#readDay(samples, output);
+      if (isKept) this.#copySamples(samples, output);
+      else if (encoding === CHUNK_ENCODING.packed) this.#readDay(samples, output);
       else this.#readSamples(samples, output);
     }
   }
@@ -149,8 +160,10 @@ class Downsampler {
     if (numbers !== undefined) {
       this.#table.addSamples(numbers);
       this.#spans.addSamples(numbers);
-      return;
-    }
+    } else this.#copySamples(samples, output);
+  }
+
+  #copySamples(samples: Columns, output: ChunkList): void {
     // Flushing overwrites the kernel's columns.
     const copy = { times: samples.times.slice(), values: samples.values.slice() };
     this.#flush(output);

@@ -76,19 +76,14 @@ test("a revision's stale marker or zero replaces a packed sample, and its value 
   assert.deepEqual(bitsOf(values), bitsOf(withBits([], [1, STALE_BITS, 0, 7]).values));
 });
 
-test("OTLP parts lose their starts, or stay apart for the engine and count as one series", () => {
+test("OTLP parts stay apart for the engine, and count as one series", () => {
   const set = seriesSet([
     { labels: { __name__: "m", __otlp__: "delta-starts" }, chunks: [chunk([20, 1024])] },
     { labels: { __name__: "m", __otlp__: "deltas" }, chunks: [chunk([20, 2])] },
     { labels: { __name__: "m" }, chunks: [chunk([10, 1])] },
     { labels: { __name__: "n" }, chunks: [chunk([10, 5])] },
   ]);
-  const plain = seriesSet([
-    { labels: { __name__: "m" }, chunks: [chunk([10, 1], [20, 2])] },
-    { labels: { __name__: "n" }, chunks: [chunk([10, 5])] },
-  ]);
-  assert.deepEqual(readSeriesSet(finish(joinParts(set))), readSeriesSet(plain));
-  const apart = finish(joinParts(set, true));
+  const apart = finish(joinParts(set));
   assert.deepEqual(readSeriesSet(apart), readSeriesSet(set));
   assert.equal(apart.visibleSeriesCount, 2);
 });
