@@ -4,6 +4,7 @@ import { test } from "node:test";
 import { changeDeletions } from "../../../src/blocks/deletions/deletions-store.ts";
 import { openRemoteBlock } from "../../../src/blocks/remote-block.ts";
 import { exportTool } from "../../../src/cli/tool/export/export.ts";
+import { packTimes } from "../../../src/model/point-times.ts";
 import { writeCopyRecord } from "../../../src/replication/copy-record.ts";
 import { openLocalBlock } from "../../../src/tsdb/block/local-block.ts";
 import { isLossless } from "../../../src/tsdb/block/lossless.ts";
@@ -193,4 +194,52 @@ test("an export fails if the Prometheus of a sidecar has more of the range", asy
   assert.equal(code, 1);
   const [cure = ""] = /--end=\S+/.exec(text) ?? [];
   assert.equal((await exported(tenant, cure)).code, 0);
+});
+
+test("revisions are applied across blocks, deltas become totals, and no hidden label is left [slow]", async () => {
+  const part = (labels: Record<string, string>, ...samples: [number, number][]) => ({
+    labels,
+    samples: samples.map(([seconds, value]) => [START_MS + 1000 * seconds, value] as const),
+  });
+  const start = packTimes("delta-starts", 60_000, { startMs: 20_000, endMs: 60_000, tag: 7 });
+  const tenant = new TestTenant();
+  await uploadDays(tenant, [
+    part({ __name__: "r", job: "a" }, [0, 90], [60, 90], [120, 90]),
+    part({ __name__: "r", __revision__: "10", job: "a" }, [120, 0]),
+    part({ __name__: "d", __otlp__: "deltas" }, [60, 2], [90, Number.NaN], [120, 3], [86_460, 4]),
+  ]);
+  await uploadDays(tenant, [
+    part({ __name__: "r", __revision__: "9", job: "a" }, [60, 180], [120, 180]),
+    part({ __name__: "d", __otlp__: "delta-starts" }, [60, start]),
+  ]);
+  const plain = await tenantWith([
+    part({ __name__: "r", job: "a" }, [0, 90], [60, 180], [120, 0]),
+    part({ __name__: "d" }, [20, 0], [60, 2], [120, 5], [86_460, 9]),
+  ]);
+  await tenant.clock.advance(4 * DAY_MS);
+  const { code, samples, blocks } = await exported(tenant);
+  assert.deepEqual([code, blocks, samples], [0, 2, plain.all]);
+  assert.deepEqual((await exported(tenant, '--match={__revision__="9"}')).samples, {});
+});
+
+test("processes that shared one OTLP series at the same time are exported apart [slow]", async () => {
+  const points = [60_000, 120_000].flatMap((afterMs) =>
+    [1, 2, 3, 4].map((writer) => ({ writer, endMs: START_MS + afterMs + 10_000 * writer })),
+  );
+  const part = (otlp: string, valueOf: (point: (typeof points)[number]) => number) => ({
+    labels: { __name__: "g", __otlp__: otlp },
+    samples: points.map((point) => [point.endMs, valueOf(point)] as const),
+  });
+  const { tenant } = await tenantWith([
+    part("shared", ({ writer }) => writer),
+    part("shared-starts", ({ writer, endMs }) =>
+      packTimes("shared-starts", endMs, { startMs: START_MS + writer, endMs, tag: 0 }),
+    ),
+  ]);
+  const { samples } = await exported(tenant);
+  assert.ok(Object.keys(samples).every((labels) => /^[^,]*,otel_start_time=[^,]*$/.test(labels)));
+  assert.deepEqual(
+    Object.values(samples).map((own) => own.map(([, value]) => value).join()),
+    ["1,1", "2,2", "3,3", "4,4"],
+  );
 });

@@ -13,7 +13,7 @@ export const EXPORT_HELP = `Usage: muninn tool export TENANT DIRECTORY [flags]
 
 Flushes the tenant on all ingesters, and writes what the bucket then has into DIRECTORY, as day blocks that Prometheus
 opens and muninn tool import uploads. Deleted samples are left out, and external labels become labels of the series.
-Where only 5 m or 1 h windows are left, it writes their means and says so.
+Where only 5 m or 1 h windows are left, it writes their means and says so. OpenTelemetry deltas become running totals.
 
 The bucket comes from the server's configuration, as for muninn tool bucket: -config.file=muninn.yaml
 

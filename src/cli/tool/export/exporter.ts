@@ -14,6 +14,7 @@ import { readDeletions } from "../../../blocks/deletions/deletions-store.ts";
 import { isUlid } from "../../../blocks/layout.ts";
 import { openRemoteBlock } from "../../../blocks/remote-block.ts";
 import type { Matcher } from "../../../model/matchers.ts";
+import { NO_SERIES, visibleMatchers } from "../../../model/visible-matchers.ts";
 import type { Bucket } from "../../../objstore/bucket.ts";
 import { finestBlocks, planBlocks, RAW } from "../../../querier/sources/blocks/plan-blocks.ts";
 import { ADOPT, readAdoption } from "../../../replication/adoption.ts";
@@ -21,6 +22,7 @@ import { readCopyRecord } from "../../../replication/copy-record.ts";
 import { missingText } from "../../../replication/coverage.ts";
 import { readJson } from "../../../replication/disk-record.ts";
 import { mayHoldTenant } from "../../../replication/tenant-filter.ts";
+import type { Block } from "../../../tsdb/block/block.ts";
 import { CHUNKS_DIRECTORY, META_FILE } from "../../../tsdb/block/block-files.ts";
 import { formatBlockMeta } from "../../../tsdb/block/format-block-meta.ts";
 import { formatNumberOf } from "../../../ui/format.ts";
@@ -32,6 +34,7 @@ import { type PartBlock, PartBlocks } from "../import/part-block.ts";
 import { Progress } from "../import/progress.ts";
 import type { Scratch } from "../import/spill.ts";
 import { harmless } from "../table.ts";
+import { PartsExport } from "./parts-export.ts";
 import { SeriesExport } from "./series-export.ts";
 
 export interface ExportJob {
@@ -68,33 +71,46 @@ export async function exportTenant(job: ExportJob, machine: CommandMachine): Pro
   pushAll(omissions, unflushed);
   const output = new Output(job);
   const splitter = new DaySplitter({ nowMs: Infinity }, scratch, (part) => output.write(part));
-  const series = new SeriesExport({ matchers: job.matchers, cuts }, splitter);
+  const parts = new PartsExport(splitter, scratch, range.minTimeMs);
+  const matchers = visibleMatchers(job.matchers) ?? NO_SERIES;
+  const series = new SeriesExport({ matchers, cuts }, splitter, parts);
   const bytesOf = ({ block }: Chosen): number => sizeOf(listed.get(block.ulid));
   const progress = new Progress(
     "Exporting from",
     chosen.reduce((sum, one) => sum + bytesOf(one), 0),
     machine,
   );
+  const read = async (
+    { block: { ulid } }: Chosen,
+    use: (block: Block) => Promise<void>,
+  ): Promise<void> => {
+    try {
+      await use(await openRemoteBlock(bucket, tenant, ulid, { hidesDeleted: true }));
+    } catch (error) {
+      if (!(error instanceof OpError && error.code === "corruption")) throw error;
+      const omission = `part of block ${ulid}: ${error.message}`;
+      if (!omissions.includes(omission)) omissions.push(omission);
+    }
+  };
   try {
     await scratch.files.makeDirectory(directory);
-    let endMs = -Infinity;
-    for (const one of chosen) {
-      // Blocks that overlap share their day blocks, so that replicas are merged.
-      if (dayOf(one.minTimeMs) > dayOf(endMs)) await splitter.finish();
-      endMs = Math.max(endMs, one.maxTimeMs);
-      try {
-        const block = await openRemoteBlock(bucket, tenant, one.block.ulid, { hidesDeleted: true });
-        await series.add(block, one, progress.next(bytesOf(one)));
-      } catch (error) {
-        if (!(error instanceof OpError && error.code === "corruption")) throw error;
-        omissions.push(`part of block ${one.block.ulid}: ${error.message}`);
+    for (const group of byCommonDays(chosen)) {
+      for (const one of group.slice(1))
+        await read(one, (block) => series.noteRevisions(block, one));
+      for (const one of group) {
+        await read(one, async (block) => {
+          if (one === group[0]) await series.noteRevisions(block, one);
+          await series.add(block, one, progress.next(bytesOf(one)));
+        });
       }
+      await parts.finish();
+      await splitter.finish();
     }
-    await splitter.finish();
   } catch (error) {
     if ((error as NodeJS.ErrnoException).syscall === undefined) throw error;
     throw new CommandError(`cannot write to ${directory}: ${errorMessage(error)}`);
   } finally {
+    await parts.splitter.close();
     await splitter.close();
   }
   for (const ulid of plan.keepingDeleted) {
@@ -108,7 +124,8 @@ export async function exportTenant(job: ExportJob, machine: CommandMachine): Pro
   if (series.firstOpaque !== undefined) {
     omissions.push(`${series.opaqueChunks} chunks that cannot be cut: ${series.firstOpaque}`);
   }
-  if (splitter.misdated > 0) omissions.push(`${splitter.misdated} samples from before 1970`);
+  const misdated = splitter.misdated + parts.splitter.misdated;
+  if (misdated > 0) omissions.push(`${misdated} samples from before 1970`);
   const loss = await lossOf(job);
   // Whoever exports a backup itself wants no more than it has.
   if (loss?.isBackup || (loss && job.flush === undefined)) err(`warning: ${loss.text}`);
@@ -220,6 +237,18 @@ class Output {
     await files.rename(unfinished, path);
     await files.syncDirectory(this.#job.directory);
   }
+}
+
+/** Blocks that overlap share their day blocks, so that replicas are merged. */
+function byCommonDays(chosen: readonly Chosen[]): Chosen[][] {
+  const groups: Chosen[][] = [];
+  let endMs = -Infinity;
+  for (const one of chosen) {
+    if (dayOf(one.minTimeMs) > dayOf(endMs)) groups.push([]);
+    groups.at(-1)?.push(one);
+    endMs = Math.max(endMs, one.maxTimeMs);
+  }
+  return groups;
 }
 
 function dayOf(timeMs: number): number {

@@ -1,6 +1,5 @@
 /** Hands the series of a stored block to a day splitter, in chunks that Prometheus knows. */
 
-import { ByteWriter } from "../../../base/byte-writer.ts";
 import { OpError } from "../../../base/errors.ts";
 import type { TimeRange } from "../../../base/time-range.ts";
 import type { IndexedBlock } from "../../../blocks/bucket-index.ts";
@@ -8,18 +7,23 @@ import type { ChosenBlock } from "../../../blocks/choose-blocks.ts";
 import type { DeletedIntervals } from "../../../blocks/deletions/deleted-intervals.ts";
 import { spansLeft, wholeWindows } from "../../../blocks/deletions/time-spans.ts";
 import { ChunkKernel, type Columns } from "../../../kernel/host/chunk-kernel.ts";
+import { OTLP_PART, REVISION_LABEL } from "../../../model/hidden-labels.ts";
 import type { Matcher } from "../../../model/matchers.ts";
 import { readAggregates } from "../../../storage/aggregate-parts.ts";
 import { CHUNK_ENCODING, type EncodedSeriesSet } from "../../../storage/encoded-series.ts";
 import { storedMatcherSets } from "../../../storage/external-matchers.ts";
+import { partOf } from "../../../storage/hidden-parts.ts";
 import { chunkBytes, describeOpaqueChunk, opaqueEncoding } from "../../../storage/opaque-chunks.ts";
 import { chunkAt } from "../../../storage/reconcile.ts";
 import type { Block } from "../../../tsdb/block/block.ts";
 import { SampleCodec } from "../../../tsdb/block/sample-codec.ts";
 import type { OnProgress } from "../import/block-series.ts";
 import type { DaySplitter } from "../import/day-splitter.ts";
+import { LabelWriter } from "./label-writer.ts";
+import type { PartsExport } from "./parts-export.ts";
 
 const DAY_MS = 86_400_000;
+const REVISIONS_AT_ONCE = 4096;
 /** Only the newest releases of Prometheus read its other encodings. */
 const PLAIN_ENCODINGS: ReadonlySet<number> = new Set([
   CHUNK_ENCODING.xor,
@@ -47,12 +51,25 @@ export class SeriesExport {
   firstOpaque: string | undefined;
   readonly #selection: Selection;
   readonly #splitter: DaySplitter;
+  readonly #parts: PartsExport;
   readonly #codec = new SampleCodec();
   readonly #kernel = new ChunkKernel();
 
-  constructor(selection: Selection, splitter: DaySplitter) {
+  constructor(selection: Selection, splitter: DaySplitter, parts: PartsExport) {
     this.#selection = selection;
     this.#splitter = splitter;
+    this.#parts = parts;
+  }
+
+  /** Call this for all blocks of a day before any of them is added. */
+  async noteRevisions(block: Block, chosen: Batch["chosen"]): Promise<void> {
+    const writer = new LabelWriter(chosen.block.labels);
+    const all = await block.refs([{ name: REVISION_LABEL, type: "!=", value: "" }]);
+    for (let from = 0; from < all.length; from += REVISIONS_AT_ONCE) {
+      const some = all.subarray(from, from + REVISIONS_AT_ONCE);
+      const { refs, labels } = await block.labelsOfRefs(some, chosen);
+      for (const series of refs.keys()) this.#parts.noteRevision(writer.of(labels, series));
+    }
   }
 
   async add(block: Block, chosen: Batch["chosen"], onProgress: OnProgress): Promise<void> {
@@ -75,16 +92,30 @@ export class SeriesExport {
     for await (const { set, clipped } of block.scan("per-batch", { refs, range: chosen })) {
       for (let series = 0; series < set.seriesCount; series++) {
         const batch = { set, clipped, chosen };
-        this.#addSeries(batch, series, labels.of(set, series), cuts.of(set, series));
-        if (this.#splitter.needsFlush) await this.#splitter.flush();
+        const splitter = this.#addSeries(
+          batch,
+          series,
+          labels.of(set, series),
+          cuts.of(set, series),
+        );
+        if (splitter.needsFlush) await splitter.flush();
       }
       done += set.seriesCount;
       onProgress(done / refs.length);
     }
   }
 
-  #addSeries(batch: Batch, series: number, labels: Uint8Array, cuts: readonly TimeRange[]): void {
+  /** Returns the splitter that has got the series. */
+  #addSeries(
+    batch: Batch,
+    series: number,
+    labels: Uint8Array,
+    cuts: readonly TimeRange[],
+  ): DaySplitter {
     const { set, clipped, chosen } = batch;
+    const { revision, otlp } = partOf(set, series);
+    const isPart = revision > 0 || otlp !== "" || this.#parts.isRevised(labels);
+    const splitter = isPart ? this.#parts.splitter : this.#splitter;
     const copied = [];
     const end = set.chunkOffsets[series + 1] as number;
     for (let at = set.chunkOffsets[series] as number; at < end; at++) {
@@ -111,18 +142,21 @@ export class SeriesExport {
         const means = this.#means(
           chunkBytes(set, at),
           spansLeft({ minTimeMs, maxTimeMs }, windows),
+          otlp === OTLP_PART.deltas,
         );
-        this.#splitter.addSamples(labels, means);
+        splitter.addSamples(labels, means);
         this.#noteAveraged(resolutionMs, { minTimeMs, maxTimeMs });
       } else {
         const parts = left.map((span) => ({ ...chunk, ...span }));
-        this.#splitter.addSamples(labels, this.#codec.decode(parts));
+        splitter.addSamples(labels, this.#codec.decode(parts));
       }
     }
-    this.#splitter.addChunks(labels, copied);
+    splitter.addChunks(labels, copied);
+    return splitter;
   }
 
-  #means(bytes: Uint8Array, spans: readonly TimeRange[]): Columns {
+  /** The deltas of a window count as one, so they give its sum. */
+  #means(bytes: Uint8Array, spans: readonly TimeRange[], areDeltas: boolean): Columns {
     const { count, sum } = readAggregates(bytes);
     if (count === undefined || sum === undefined) {
       throw new OpError("corruption", "a downsampled chunk lacks its counts or sums");
@@ -133,7 +167,9 @@ export class SeriesExport {
       spans.some((span) => span.minTimeMs <= times[at]! && times[at]! <= span.maxTimeMs);
     return {
       times: times.filter(isWanted),
-      values: values.map((total, at) => total / (counts[at] as number)).filter(isWanted),
+      values: values
+        .map((total, at) => (areDeltas ? total : total / (counts[at] as number)))
+        .filter(isWanted),
     };
   }
 
@@ -148,41 +184,4 @@ export class SeriesExport {
 
 function isWithinDay({ minTimeMs, maxTimeMs }: TimeRange): boolean {
   return minTimeMs >= 0 && Math.floor(minTimeMs / DAY_MS) === Math.floor(maxTimeMs / DAY_MS);
-}
-
-/** Writes labels as a day splitter takes them. As in a query, the series' own label wins over an external one. */
-class LabelWriter {
-  readonly #external: readonly (readonly [name: Buffer, value: Buffer])[];
-  readonly #output = new ByteWriter();
-
-  constructor(external: IndexedBlock["labels"]) {
-    this.#external = Object.entries(external)
-      .filter(([, value]) => value !== "")
-      .map(([name, value]) => [Buffer.from(name), Buffer.from(value)]);
-  }
-
-  /** Valid until the next call. */
-  of(
-    { labels, labelOffsets, symbolBytes, symbolOffsets }: EncodedSeriesSet,
-    series: number,
-  ): Uint8Array {
-    const textAt = (at: number): Uint8Array => {
-      const symbol = labels[at] as number;
-      return symbolBytes.subarray(symbolOffsets[symbol], symbolOffsets[symbol + 1]);
-    };
-    const texts: Uint8Array[] = [];
-    const end = 2 * (labelOffsets[series + 1] as number);
-    for (let at = 2 * (labelOffsets[series] as number); at < end; at++) texts.push(textAt(at));
-    for (const [name, value] of this.#external) {
-      if (!texts.some((text, at) => at % 2 === 0 && name.equals(text))) texts.push(name, value);
-    }
-    const output = this.#output;
-    output.length = 0;
-    output.uvarint(texts.length / 2);
-    for (const text of texts) {
-      output.uvarint(text.length);
-      output.append(text);
-    }
-    return output.written;
-  }
 }

@@ -22,6 +22,8 @@ export interface SplitterOptions {
   /** The server refuses later samples, and those before 1970. */
   readonly nowMs: number;
   readonly partBytesMax?: number | undefined;
+  /** It divides a day further. Parts are handed out by descending key, which is the day by default. */
+  readonly keyOf?: (day: number, labels: Uint8Array) => number;
   /** Gets each series that is added, with the times of its first and last sample. */
   readonly onSeries?: (labels: Uint8Array, range: TimeRange) => void;
 }
@@ -131,7 +133,7 @@ export class DaySplitter {
         entry.uvarint(length);
         entry.appendPart(data, offset, offset + length);
       }
-      this.#spill.append(day, entry);
+      this.#spill.append(this.#options.keyOf?.(day, labels) ?? day, entry);
       const labelBytes = labels.length + LABEL_BYTES * (labels[0] as number);
       const size = (this.#sizes.get(day) ?? 0) + entry.length + labelBytes;
       this.#sizes.set(day, size);

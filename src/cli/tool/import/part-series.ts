@@ -64,14 +64,14 @@ export class PartSeries {
   }
 
   /** Entries with equal labels become one series, whose chunks may overlap. */
-  *batches(): Generator<EncodedSeriesSet> {
+  *batches(seriesMax = SERIES_PER_BATCH): Generator<EncodedSeriesSet> {
     const order = Array.from(this.#chunksAt.keys()).sort((a, b) => this.#compare(a, b));
     for (let at = 0; at < order.length;) {
       const labels: number[] = [];
       const labelOffsets = [0];
       const chunks: Chunk[] = [];
       const chunkOffsets = [0];
-      while (at < order.length && labelOffsets.length <= SERIES_PER_BATCH) {
+      while (at < order.length && labelOffsets.length <= seriesMax) {
         const first = order[at] as number;
         const own: Chunk[] = [];
         do {
