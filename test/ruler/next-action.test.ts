@@ -126,7 +126,7 @@ for (const [name, state, facts, expected] of ACTIONS) {
   test(`the next action: ${name}`, () => {
     const { text, ...action } = { text: undefined, ...next(state, { ...DUE, ...facts }) };
     assert.deepEqual(action, expected);
-    assert.equal(/^the group waits /.test(text ?? ""), "reason" in expected);
+    assert.equal((text ?? "").startsWith("the group waits "), "reason" in expected);
   });
 }
 

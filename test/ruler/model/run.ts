@@ -1,4 +1,5 @@
 /** Runs a scenario on real rulers, whose queries read what senders and rules have stored. */
+import { every } from "../../../src/base/clock.ts";
 import { OpError } from "../../../src/base/errors.ts";
 import type { Sample } from "../../../src/promql/engine/result-vector.ts";
 import { sample, secondOf, UNAVAILABLE, World } from "../fixture.ts";
@@ -6,11 +7,15 @@ import { backlogOf, END, type Fault, type Faults, type Operation, type Setup } f
 
 const LOOKBACK = 300;
 
+/** Returns the time from which senders still hold their samples, if they do. */
+function heldFrom(faults: readonly Fault[], now: number): number | undefined {
+  return faults.map(backlogOf).find((one) => one && one.from <= now && now < one.to)?.from;
+}
+
 function script(world: World, { series, range }: Setup, { faults }: Faults): void {
   const now = (): number => secondOf(world.clock.nowMs());
   const raw = (at: number): Sample[] => {
-    const held = faults.map(backlogOf).find((one) => one && one.from <= now() && now() < one.to);
-    const last = Math.min(at, held?.from ?? at);
+    const last = Math.min(at, heldFrom(faults, now()) ?? at);
     if (at - last >= range) return [];
     return [...series].flatMap(([i, { from, to }]) =>
       from <= last && last < to ? sample({ i }) : [],
@@ -111,6 +116,11 @@ export async function run(setup: Setup, faults: Faults): Promise<World> {
     }
   };
   for (const one of [...faults.faults, ...faults.operations]) add(one);
+  // A sender pushes every 5 s to a distributor that has no ruler.
+  const pushes = every(world.clock, 5_000, () => {
+    if (isIn("ingesters", "disk", "writes") !== undefined) world.failedPushes.note("t");
+    else if (isIn("down") === undefined) world.storePush(heldFrom(faults.faults, now()) ?? now());
+  });
   for (const id of faults.rulers) await start(id);
   await put("first");
   for (const [second, act] of steps.sort(([a], [b]) => a - b)) {
@@ -118,5 +128,6 @@ export async function run(setup: Setup, faults: Faults): Promise<World> {
     await act();
   }
   await world.until(END);
+  pushes.cancel();
   return world;
 }

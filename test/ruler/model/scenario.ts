@@ -128,13 +128,12 @@ function mayMeet(operation: Operation, { kind, from, to }: Fault): boolean {
   const isWithin = (first: number, last: number): boolean =>
     first <= operation.to + 20 && operation.from <= last;
   if (operation.kind === "edit" && kind !== "down") return true;
+  if (kind === "cut off" && operation.kind === "restart") return true;
   if (["down", "kill", "pause", "cut off"].includes(kind)) return !isWithin(from, to + 30);
   // The next owner has no time to learn which series a slow rule wrote.
   if (kind === "slow") return !isWithin(from - 90, to);
   // The next owner would find an outdated state.
-  if (kind === "bucket") return !isWithin(to - 30, to + 90);
-  // Only an owner that has written before can tell when this outage ends.
-  return kind !== "writes" || !isWithin(from - 90, to + 120);
+  return kind !== "bucket" || !isWithin(to - 30, to + 90);
 }
 
 /** Senders deliver the samples of this span only at its end. */
