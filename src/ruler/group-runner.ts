@@ -19,6 +19,7 @@ import { type Found, GroupState, movedCursorMs } from "./group-state.ts";
 import type { Inputs } from "./inputs.ts";
 import type { GroupCounts, TenantMetrics } from "./metrics.ts";
 import {
+  type Action,
   type Facts,
   isAnnounced,
   LATE_MS,
@@ -33,6 +34,7 @@ import { type OutboxOptions, RESOLVED_KEPT_MS } from "./outbox.ts";
 import type { PauseWatch } from "./pause-watch.ts";
 import { evaluationTimeMs, type GroupPlan, nextTimeMs } from "./plan.ts";
 import { ProvisionalAlerts } from "./provisional-alerts.ts";
+import { learnOfOutage, learnOfPastOutage } from "./push-outages.ts";
 import { after, FIRST_STATE, type RunnerEvent, type RunnerState } from "./runner-state.ts";
 import type { Senders } from "./senders.ts";
 import { Sleeper } from "./sleeper.ts";
@@ -73,8 +75,6 @@ export interface RunnerDependencies {
   readonly areRulesOutdated: () => boolean;
 }
 
-/** How long a new owner tries to read the stored state before it runs without it. */
-const STATE_WAIT_MS = 30_000;
 /** The longest sleep. Timers run on the monotonic clock, and the wall clock may be set meanwhile. */
 const SLEEP_MS_MAX = 60_000;
 /** How often an idle group advances its cursor. The cursor's age tells the next start how long no ruler ran. */
@@ -198,35 +198,20 @@ export class GroupRunner {
   }
 
   async #run(progress: Promise<Progress | undefined>): Promise<void> {
-    const { clock, pauses } = this.#deps;
+    const { clock, pauses, recentProgress } = this.#deps;
     const { signal } = this.#stopped;
     const [startMs, ownedMs] = [clock.monotonicMs(), clock.nowMs()];
-    const found = await this.#readState(progress, startMs + STATE_WAIT_MS);
+    const found = await this.#stored.read(progress, recentProgress, this.#sleeper, signal);
     signal.throwIfAborted();
     this.counts.restoreMs = clock.monotonicMs() - startMs;
     this.#resume(found, ownedMs);
+    const lateMs = clock.nowMs() - nextTimeMs(this.evaluator.plan, this.#takenAtMs);
+    await Promise.all(this.#tenants.map((one) => learnOfPastOutage(one, lateMs, this.#deps)));
     while (!signal.aborted) {
       const vote = pauses.pendingVote;
       if (vote !== undefined) await vote;
       else await this.#step();
     }
-  }
-
-  async #readState(first: Promise<Progress | undefined>, untilMs: number): Promise<Found> {
-    const { clock, recentProgress } = this.#deps;
-    const { signal } = this.#stopped;
-    const leftMs = (): number => untilMs - clock.monotonicMs();
-    let progress = await this.#sleeper.within(leftMs(), first);
-    for (
-      ;
-      leftMs() > 0 && !signal.aborted;
-      await this.#sleeper.sleep(Math.min(leftMs(), RETRY_MS))
-    ) {
-      progress ??= await this.#sleeper.within(leftMs(), recentProgress());
-      const alerts = progress && (await this.#stored.readAlerts(signal, leftMs()));
-      if (alerts !== undefined) return { progress, alerts };
-    }
-    return { progress, alerts: undefined };
   }
 
   #resume(found: Found, ownedMs: number): void {
@@ -261,7 +246,7 @@ export class GroupRunner {
     const action = next(this.#state, facts);
     switch (action.do) {
       case "probe":
-        return this.#step({ ...asked, isStorageUp: await this.#probe(action.timeMs) }, startMs);
+        return this.#step({ ...asked, isStorageUp: await this.#probe(action) }, startMs);
       case "ask-inputs":
         return this.#step({ ...asked, inputs: await this.#deps.inputs.of(facts.plan) }, startMs);
       case "rewind":
@@ -336,6 +321,8 @@ export class GroupRunner {
     this.#cursorMs = movedMs;
     this.#stored.noteEdit();
     this.#stored.saveCursor(movedMs);
+    // A next owner would repeat the times after an older cursor with the edited rules.
+    this.#deps.state.flushSoon();
     if (before.intervalMs < this.#plan.intervalMs) this.#announcer.notify();
   }
 
@@ -366,11 +353,10 @@ export class GroupRunner {
     return this.#deps.outages.waitMs(this.#tenants, this.#takenAtMs);
   }
 
-  async #probe(timeMs: number): Promise<boolean> {
-    const { clock, outages } = this.#deps;
-    const lateMs = clock.nowMs() - timeMs;
-    const isUp = await this.evaluator.isStorageUp(this.#stopped.signal);
-    if (!isUp) outages.noteFailure(this.#plan.stored.tenant, lateMs);
+  async #probe({ lateMs, queries }: Action & { do: "probe" }): Promise<boolean> {
+    const isUp = !queries || (await this.evaluator.isStorageUp(this.#stopped.signal));
+    if (!isUp) this.#deps.outages.noteFailure(this.#plan.stored.tenant, lateMs);
+    else await Promise.all(this.#tenants.map((one) => learnOfOutage(one, lateMs, this.#deps)));
     return isUp;
   }
 
@@ -393,7 +379,8 @@ export class GroupRunner {
   async #alertUnwritten(failedAtMs: number): Promise<void> {
     if (!this.#stored.hasAlertingRules) return;
     const { signal } = this.#stopped;
-    if (!(await this.#provisional.advance(this.#cursorMs ?? 0, failedAtMs, signal))) return;
+    const cursor = { timeMs: this.#cursorMs ?? 0, isInherited: this.#cursorMs === this.#takenAtMs };
+    if (!(await this.#provisional.advance(cursor, failedAtMs, signal))) return;
     await this.#announcer.checkSamples();
     const isOvertaken = await this.#takeNewerAlerts();
     this.#announcer.update();

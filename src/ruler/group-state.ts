@@ -7,6 +7,7 @@ import { alertsOf, listOf } from "./eval/alerts.ts";
 import type { GroupEvaluator } from "./eval/group-evaluator.ts";
 import { predecessors, type RuleState } from "./eval/rule-state.ts";
 import { evaluationTimeMs, type GroupPlan, LOOKBACK_MS } from "./plan.ts";
+import type { Sleeper } from "./sleeper.ts";
 import {
   type AlertState,
   CLOCK_AHEAD_MS_MAX,
@@ -23,6 +24,8 @@ export interface Found {
 
 type Group = Pick<GroupEvaluator, "plan" | "rules" | "recount">;
 
+/** How long a new owner tries to read the stored state before it runs without it, and how often. */
+const READ = { forMs: 30_000, everyMs: 1_000 };
 /** Unchanged alerts are stored this often, to refresh their values and annotations. */
 const REWRITE_MS = 5 * 60_000;
 /** The pause after a failed write. Notifications wait for the write, so a hung bucket is not tried at every evaluation. */
@@ -72,6 +75,25 @@ export class GroupState {
   readAlerts(signal: AbortSignal, timeoutMs: number): Promise<StoredAlerts | undefined> {
     if (!this.hasAlertingRules) return Promise.resolve({ state: undefined, exists: false });
     return this.#store.readAlerts(this.#group.plan.stored.id, signal, timeoutMs);
+  }
+
+  /** Reads the state for a new owner. `first` is a read of the cursors that is under way, and `again` repeats it. */
+  async read(
+    first: Promise<Progress | undefined>,
+    again: () => Promise<Progress | undefined>,
+    sleeper: Sleeper,
+    signal: AbortSignal,
+  ): Promise<Found> {
+    const untilMs = this.#clock.monotonicMs() + READ.forMs;
+    const leftMs = (): number => untilMs - this.#clock.monotonicMs();
+    let progress = await sleeper.within(leftMs(), first);
+    while (leftMs() > 0 && !signal.aborted) {
+      progress ??= await sleeper.within(leftMs(), again());
+      const alerts = progress && (await this.readAlerts(signal, leftMs()));
+      if (alerts !== undefined) return { progress, alerts };
+      await sleeper.sleep(Math.min(leftMs(), READ.everyMs));
+    }
+    return { progress, alerts: undefined };
   }
 
   /** Takes the group over at `ownedMs`. Returns its cursor, or undefined if the group has not run before. */

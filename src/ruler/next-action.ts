@@ -45,7 +45,9 @@ export interface Wait {
 
 export type Action =
   | { readonly do: "rewind" | "apply-edit" | "reload" | "ask-inputs" }
-  | { readonly do: "idle" | "probe"; readonly timeMs: number }
+  | { readonly do: "idle"; readonly timeMs: number }
+  /** Asks whether pushes fail, and with `queries` also whether storage works for this ruler. */
+  | { readonly do: "probe"; readonly lateMs: number; readonly queries: boolean }
   | { readonly do: "evaluate"; readonly timeMs: number; readonly mayMiss: boolean }
   | ({ readonly do: "skip" } & Skip)
   | ({ readonly do: "wait" } & Wait)
@@ -87,9 +89,10 @@ function waitFor(reason: Wait["reason"], forMs: number): { do: "wait" } & Wait {
 function forOutage(state: Running, facts: Facts, timeMs: number): Action | undefined {
   const { isStorageUp, backlogMs, failedAtMs } = facts;
   const isRetrying = state.kind === "retrying";
-  if (isRetrying && isStorageUp === undefined) return { do: "probe", timeMs };
-  if (isStorageUp !== false && backlogMs <= 0) return undefined;
   const lateMs = facts.nowMs - timeMs;
+  if (isStorageUp === undefined && (isRetrying || lateMs > LATE_MS))
+    return { do: "probe", lateMs, queries: isRetrying };
+  if (isStorageUp !== false && backlogMs <= 0) return undefined;
   const pollMs = lateMs < RETRY_BUDGET_MS ? RETRY_MS : POLL_MS;
   const wait = {
     ...(isStorageUp === false

@@ -1,6 +1,6 @@
 /**
  * After ingesters were away, senders hold samples that rules would miss, so groups wait for them.
- * Outages are known from this process' writes, from the ring, and from its own downtime.
+ * Outages are known from this process' writes, from the ring, from its own downtime, and from the distributors.
  */
 import { LRUCache } from "lru-cache";
 import { maxOf } from "../base/arrays.ts";
@@ -32,12 +32,14 @@ const TENANTS_MAX = 10_000;
 const OUTAGE_MS = 10_000;
 /** Prometheus retries a push at least this often. */
 const RETRY_MS = 5_000;
+/** Writes count as failing for this long after the last failure. */
+export const FAILING_MS: number = 2 * RETRY_MS;
 /** Senders are assumed to deliver a backlog this many times as fast as it grew. */
 const SENDER_SPEED = 4;
 /** Failures that are further apart than this belong to separate outages. */
 const SILENCE_MS = 60_000;
 /** If another ruler has run a group this far into an outage, the outage was only this ruler's. */
-const OWN_OUTAGE_MS = 45_000;
+export const OWN_OUTAGE_MS = 45_000;
 
 export class Outages implements WriteObserver {
   readonly #clock: Clock;
@@ -94,12 +96,19 @@ export class Outages implements WriteObserver {
     if (nowMs - span.sinceMs >= OUTAGE_MS) writes.outage = this.#joined(writes.outage, span);
   }
 
+  /** Records an outage of the tenant's writes that ended `agoMs` ago. */
+  noteOutage(tenant: string, lengthMs: number, agoMs: number): void {
+    if (lengthMs < OUTAGE_MS) return;
+    const [writes, lastMs] = [this.#writesOf(tenant), this.#clock.monotonicMs() - agoMs];
+    writes.outage = this.#joined(writes.outage, { sinceMs: lastMs - lengthMs, lastMs });
+  }
+
   /** If writes of one of these tenants fail now, returns when they last did, on the monotonic clock. */
   failedAtMs(tenants: readonly string[]): number | undefined {
     const lastMs = maxOf(
       tenants.map((one) => this.#tenants.peek(one)?.failing?.lastMs ?? -Infinity),
     );
-    return this.#clock.monotonicMs() - lastMs <= 2 * RETRY_MS ? lastMs : undefined;
+    return this.#clock.monotonicMs() - lastMs <= FAILING_MS ? lastMs : undefined;
   }
 
   /** Reports whether the ring shows that the tenant lacks a write quorum. */

@@ -28,6 +28,12 @@ interface Dependencies {
   readonly senders: Senders;
 }
 
+interface GroupCursor {
+  readonly timeMs: number;
+  /** True if this ruler has taken the group over and has not evaluated it yet. */
+  readonly isInherited: boolean;
+}
+
 /** Reads must have worked for this long while writes failed. Ingesters that return can be read before they take the backlog. */
 const READABLE_MS = 15_000;
 /** How far back it makes up evaluations: those since writes began to fail, but no history. */
@@ -87,7 +93,11 @@ export class ProvisionalAlerts {
   }
 
   /** Call every few seconds while writes fail. Evaluates the times that are due, and returns whether there were any. */
-  async advance(cursorMs: number, failedAtMs: number, signal: AbortSignal): Promise<boolean> {
+  async advance(
+    { timeMs: cursorMs, isInherited }: GroupCursor,
+    failedAtMs: number,
+    signal: AbortSignal,
+  ): Promise<boolean> {
     const { clock } = this.#deps;
     const { plan } = this;
     const copy = (this.#copy ??= this.#newCopy());
@@ -97,11 +107,14 @@ export class ProvisionalAlerts {
     else this.#readableSinceMs ??= clock.monotonicMs();
     const readableMs = failedAtMs - (this.#readableSinceMs ?? Infinity);
     if (readableMs < READABLE_MS || copy !== this.#copy) return false;
+    // The last owner's copy is lost. The same times give the same alerts again, with their timers.
+    const isRebuilt = isInherited && this.#span === undefined;
+    const reachMs = isRebuilt ? this.#options.forOutageToleranceMs : REACH_MS;
     const span = (this.#span ??= this.#begin(copy, cursorMs));
     const nowMs = clock.nowMs();
     let timeMs = Math.max(
       firstMs,
-      Math.min(nextTimeMs(plan, nowMs - REACH_MS), evaluationTimeMs(plan, nowMs)),
+      Math.min(nextTimeMs(plan, nowMs - reachMs), evaluationTimeMs(plan, nowMs)),
     );
     for (; timeMs <= nowMs; timeMs += plan.intervalMs) {
       await this.#evaluate(copy, timeMs, span.fromMs, signal);
@@ -173,8 +186,10 @@ export class ProvisionalAlerts {
     const { plan } = copy;
     const reachedMs = await senders.reachedMs(plan);
     const hasReached = reachedMs !== undefined && reachedMs >= timeMs - plan.offsetMs;
+    const fails = async (tenant: string): Promise<boolean> =>
+      outages.isRefused(tenant) || (await senders.areFailing(tenant));
     const isComplete =
-      hasReached && !tenantsReadBy(plan).some((tenant) => outages.isRefused(tenant));
+      hasReached && !(await Promise.all(tenantsReadBy(plan).map(fails))).includes(true);
     const completeMs =
       hasReached || reachedMs === undefined
         ? undefined

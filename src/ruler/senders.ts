@@ -4,6 +4,7 @@ import { maxOf, minOf } from "../base/arrays.ts";
 import type { Clock } from "../base/clock.ts";
 import { within } from "../base/deadline.ts";
 import type { PushFailures, SenderProgress } from "../rpc/sender-progress.ts";
+import { FAILING_MS } from "./outages.ts";
 import { type GroupPlan, tenantsReadBy } from "./plan.ts";
 
 /** Starts one call for each member. A member that knows nothing answers undefined. */
@@ -43,6 +44,10 @@ export class Senders {
       sentMs: maxOf(all.map(({ sentMs }) => sentMs)),
       idleMs: minOf(all.map(({ idleMs }) => idleMs)),
     };
+  }
+
+  async areFailing(tenant: string): Promise<boolean> {
+    return (await this.#failures(tenant)).some(({ lastAgoMs }) => lastAgoMs <= FAILING_MS);
   }
 
   async failuresOf(tenant: string): Promise<PushFailures | undefined> {

@@ -4,7 +4,18 @@ import { test } from "node:test";
 import { check } from "./model/check.ts";
 import { checkEdits } from "./model/edits.ts";
 
-for (const seed of [...Array.from({ length: 30 }, (_, at) => at + 1), 950, 1084, 1162]) {
+for (const seed of [
+  ...Array.from({ length: 30 }, (_, at) => at + 1),
+  46,
+  64,
+  88,
+  141,
+  167,
+  273,
+  950,
+  1084,
+  1162,
+]) {
   test(`faults end no alert, keep none for long and leave no gap (seed ${seed})${seed > 1 ? " [slow]" : ""}`, async () => {
     assert.deepEqual(await check(seed), []);
   });

@@ -53,7 +53,7 @@ function at(second: number, more: Partial<Facts> = {}): Partial<Facts> {
 }
 
 function input(owed: number, gap?: Input["gap"]): Partial<Facts> {
-  return { inputs: [{ plan, owedMs: owed * S, gap }] };
+  return { isStorageUp: true, inputs: [{ plan, owedMs: owed * S, gap }] };
 }
 
 const EVALUATE = { do: "evaluate", timeMs: 1010 * S, mayMiss: false };
@@ -75,7 +75,13 @@ const ACTIONS: [name: string, state: RunnerState, facts: Partial<Facts>, action:
   ["an edit came in a pause", OUTDATED, { isEdited: true }, { do: "apply-edit" }],
   ["a pause may hide an edit", OUTDATED, { areRulesOutdated: true }, wait("rules", 250)],
   ["only a pause makes unread rules matter", ON_TIME, { areRulesOutdated: true }, EVALUATE],
-  ["a rule has failed", retrying(50), {}, { do: "probe", timeMs: 1010 * S }],
+  ["a rule has failed", retrying(50), {}, { do: "probe", lateMs: 0, queries: true }],
+  [
+    "pushes may fail elsewhere",
+    behind(),
+    at(1026),
+    { do: "probe", lateMs: 16 * S, queries: false },
+  ],
   ["the probe works", retrying(36), UP, EVALUATE],
   ["the probe has worked for 15 s", retrying(35), UP, { ...EVALUATE, mayMiss: true }],
   ["an outage has just ended", retrying(Infinity), UP, EVALUATE],
@@ -111,13 +117,13 @@ const ACTIONS: [name: string, state: RunnerState, facts: Partial<Facts>, action:
   ["the wait for inputs has run out", behind(0, 180), at(1021, input(1000)), EVALUATE],
   ["an input has a gap", behind(), at(1200, input(1200, GAP)), skip(1110, { depth: 1 })],
   ["a gap has passed six groups", behind(), at(1200, input(1200, { ...GAP, depth: 6 })), EVALUATE],
-  ["the time is just within reach", behind(), at(2819, { inputs: [] }), EVALUATE],
-  ["the time is too old", behind(), at(2850), skip(1050)],
-  ["a minute of work did not catch up", behind(61), at(1105), skip(1100, { isTooSlow: true })],
+  ["the time is just within reach", behind(), at(2819, UP), EVALUATE],
+  ["the time is too old", behind(), at(2850, UP), skip(1050)],
+  ["a minute of work did not catch up", behind(61), at(1105, UP), skip(1100, { isTooSlow: true })],
   [
     "nothing is skipped during an outage",
     behind(),
-    at(2850, { backlogMs: 9 * S }),
+    at(2850, { ...UP, backlogMs: 9 * S }),
     wait("backlog", 5 * S, { suspects: true }),
   ],
 ];

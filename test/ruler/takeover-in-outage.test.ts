@@ -174,3 +174,63 @@ test("a repeat that waits for the group's catch-up does not revive what another 
     assert.match(states.join(""), /^F+R+$/, `from ${joinsAt}`);
   }
 });
+
+for (const [when, second] of [
+  ["in", 500],
+  ["just after", 610],
+] as const) {
+  test(`a ruler that starts ${when} an outage which only distributors see resolves no alert`, async () => {
+    const world = new World();
+    const now = () => secondOf(world.clock.nowMs());
+    world.scripts.set("x", (at) => (at < 160 || now() >= 700 ? [sample({})] : []));
+    await world.start("a");
+    await world.put([{ alert: "A", expr: "x" }]);
+    // Another tenant's cursor shows that rulers have been running.
+    await world.put([{ record: "r", expr: "none" }], {}, "u");
+    for (let at = 5; at <= 900; at += 5) {
+      await world.until(at);
+      const fails = at > 100 && at < 600;
+      world.writeFault = fails ? UNAVAILABLE : undefined;
+      if (fails) world.failedPushes.note("t");
+      else world.storePush();
+      if (at !== second) continue;
+      await world.stop("a");
+      await world.start("a");
+    }
+    const states = world.sent.map(
+      (one) => `${secondOf(one.startsAtMs)} ${one.isResolved ?? false}`,
+    );
+    assert.deepEqual(new Set(states), new Set(["10 false"]));
+    assert.equal(world.samples('ALERTS{alertname="A", alertstate="firing"}').length, 90);
+  });
+}
+
+test("a tenant whose pushes fail now and then does not hold up a late group", async () => {
+  const world = new World();
+  world.scripts.set("x", () => [sample({})]);
+  await world.start("a");
+  await world.put([{ record: "r", expr: "x" }]);
+  for (let at = 5; at <= 400; at += 5) {
+    await world.until(at);
+    if (at % 60 === 0) world.storePush();
+    else if (at % 60 === 30) world.failedPushes.note("t");
+    if (at === 100) await world.stop("a");
+    if (at === 300) await world.start("a");
+  }
+  assert.equal(world.samples("r").length, 40);
+});
+
+test("a ruler that dies a second after an edit leaves no time to be repeated with the new rule", async () => {
+  const world = new World();
+  world.scripts.set("x", () => [sample({})]);
+  const put = (v: string) => world.put([{ record: "r", expr: "x", labels: { v } }]);
+  await world.start("a");
+  await put("old");
+  await world.until(101);
+  await put("new");
+  await world.until(102);
+  world.kill("a");
+  await world.start("a");
+  await world.until(130);
+  assert.deepEqual(world.samples('r{v="new"}')[0], [110, 1]);
+});

@@ -33,7 +33,11 @@ async function fullDisk(
     .set("absent_over_time(up[2m])", (at) => (at - lastAt(at) >= 120 ? ONE : []))
     .set("vector(1)", () => ONE)
     .set("vector(time()) < 200", (at) => (at < 200 ? ONE : []));
-  world.failState(() => world.writeFault !== undefined && now() < until);
+  const put = world.bucket.put.bind(world.bucket);
+  world.bucket.put = (key, ...rest) =>
+    key.includes("/muninn-ruler/") && world.writeFault !== undefined
+      ? Promise.reject(UNAVAILABLE)
+      : put(key, ...rest);
   await world.start("a");
   await begin(world);
   await world.until(95);
@@ -99,6 +103,24 @@ test("on a full disk, a rate that falls for lack of samples starts no alert, but
   assert.deepEqual(changes(world, "Low"), ["firing from 130"]);
   assert.deepEqual(changes(world, "SenderSilent"), ["firing from 270"]);
 });
+
+for (const second of [200, 500]) {
+  test(`a restart at second ${second} of a full disk keeps the timers and the alerts that it started`, async () => {
+    const world = await fullDisk(RULES, 900, true, async (world) => {
+      await world.put(RULES);
+      await world.until(90);
+      world.storePush();
+    });
+    await world.until(second);
+    world.kill("a");
+    await world.start("a");
+    await world.until(890);
+    assert.deepEqual(changes(world, "SenderSilent"), ["firing from 270"]);
+    assert.deepEqual(changes(world, "TargetDown"), ["firing from 310"]);
+    for (const sent of Map.groupBy(world.sent, ({ labels }) => labels[0]?.value).values())
+      assert.ok(sent.every((one, at) => secondOf(one.endsAtMs) > (sent[at + 1]?.second ?? 890)));
+  });
+}
 
 test("an alert that started on a full disk goes on if it was true", async () => {
   const world = await fullDisk(RULES, 400, true);

@@ -237,6 +237,11 @@ export class StateStore {
     this.#progress.set(id, cursor);
   }
 
+  /** Stores the cursors within half a second. */
+  flushSoon(): void {
+    this.#flushWithin(FIRST_FLUSH_MS);
+  }
+
   /** Forgets a deleted group's cursor, so that a new group of that name starts afresh. */
   removeProgress(id: string): void {
     const nowMs = this.#deps.clock.nowMs();
