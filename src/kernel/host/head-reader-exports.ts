@@ -9,7 +9,6 @@ export interface ReaderExports extends CensusExports {
   listIds(fromRef: number, toRef: number, out: number): number;
   findRefs(ids: number, count: number): void;
   findLastSamples(ids: number, count: number): void;
-  findLastTimes(ids: number, count: number): void;
   findOpenIntervals(ids: number, count: number): void;
   findWriters(ids: number, silentSince: number, count: number): void;
   findTimesBefore(ids: number, times: number, count: number): void;

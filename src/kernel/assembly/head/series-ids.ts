@@ -1,6 +1,5 @@
 /** Between refs and SeriesIds, many at a time. */
 import { bufferAddress, bufferLength, reserve, setBufferLength } from "../base/buffer";
-import { STALE_BITS } from "../chunk/columns";
 import { HEADER, HEADER_GAUGE, lastRecord } from "../chunk/histogram-state";
 import { OPEN_TIMES } from "../chunk/xor-append";
 import { maxClosedTime } from "./closed-chunks";
@@ -11,7 +10,7 @@ import { lateHistogram } from "./out-of-order-histograms";
 import { hasRoom } from "../base/memory";
 import { endsInHistogram, openHistograms } from "./open-histograms";
 import { hasLateHistograms, lateCount, lateSamples, lateTimeBefore, newestLate, newestTime } from "./out-of-order";
-import { findSeries, ID_HIGH, LAST_DELTA, LAST_TIME, LAST_VALUE, REPLICA_HASH, recordOf, tryRecord } from "./series";
+import { findSeries, ID_HIGH, LAST_TIME, LAST_VALUE, REPLICA_HASH, recordOf, tryRecord } from "./series";
 import { ID_AND_REF_BYTES } from "../../layout/head-reads";
 
 /** Writes 20 bytes for each live series in [fromRef, toRef): its id, then its ref. Returns how many. */
@@ -43,22 +42,6 @@ export function findOpenIntervals(ids: usize, count: u32): void {
     const ref = findSeries(load<u64>(ids + (i << 4)), load<u64>(ids + (i << 4), 8));
     store<f64>(ids + (i << 4), ref < 0 ? 0 : openInterval(recordOf(ref)));
     store<f64>(ids + (i << 4), ref < 0 ? 0 : <f64>load<u16>(recordOf(ref), REPLICA_HASH), 8);
-  }
-}
-
-/** Replaces each of `count` ids by two f64: see `HeadReader.lastTimes`. */
-export function findLastTimes(ids: usize, count: u32): void {
-  for (let id = ids; id < ids + (<usize>count << 4); id += 16) {
-    const ref = findSeries(load<u64>(id), load<u64>(id, 8));
-    store<f64>(id, NaN);
-    store<f64>(id, 0, 8);
-    if (ref < 0) continue;
-    const record = recordOf(ref);
-    const newest = newestTime(record);
-    const isInOrder = endsInOrder(record);
-    if (newest == i64.MIN_VALUE || (isInOrder && load<u64>(record, LAST_VALUE) == STALE_BITS)) continue;
-    store<f64>(id, <f64>newest);
-    if (isInOrder && !endsInHistogram(record)) store<f64>(id, <f64>load<i64>(record, LAST_DELTA), 8);
   }
 }
 
