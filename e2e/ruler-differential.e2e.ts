@@ -162,8 +162,6 @@ test("rules give the same series, alerts and notifications as in Prometheus", {
       `-ruler-storage.local.directory=${join(folder.path, "rules")}`,
       `-ruler.alertmanager-url=${alertmanager}`,
       "-ruler.alertmanager-tenant-label=",
-      // The test pushes only when both agree, so rules must not wait for its next push.
-      "-ruler.for-grace-period=0s",
     ],
   });
   const theirs = new Api(prometheus.url);

@@ -26,6 +26,7 @@ const GROUPS = {
 
 interface Received {
   readonly labels: Readonly<Record<string, string>>;
+  readonly annotations?: Readonly<Record<string, string>>;
   readonly startsAt: string;
   readonly endsAt: string;
   readonly isResolved: boolean;
@@ -110,6 +111,10 @@ test("an outage of storage leaves no gap and resolves no alert, though the ruler
     assert.equal((await ingester.muninn.request(READ_ONLY, { method })).status, 200);
   await setReadOnly("POST");
   await delay(OUTAGE_HALF_MS);
+  await pollUntil("the ruler learns from the distributor that pushes fail", 30_000, async () => {
+    const shown = JSON.stringify(await ruler.api(TENANT).get("alerts"));
+    return shown.includes("Muninn has stored nothing since") ? true : undefined;
+  });
   await ruler.kill();
   await ingester.kill();
   await ruler.launch();
@@ -126,6 +131,7 @@ test("an outage of storage leaves no gap and resolves no alert, though the ruler
   value = 0;
   const endMs = Date.now();
   await allAre("resolves", ({ isResolved }) => isResolved);
+  assert.equal(received.at(-1)?.annotations?.["muninn_warning"], undefined);
   assert.ok(received.every(({ endsAt }) => Date.parse(endsAt) >= endMs));
   assert.equal(
     new Set(received.map(({ labels, startsAt }) => labels["alertname"] + startsAt)).size,

@@ -8,7 +8,7 @@ import { test } from "node:test";
 import { Cluster } from "./harness/cluster.ts";
 import { ClusterNetwork } from "./harness/cluster-network.ts";
 import { temporaryFolder } from "./harness/folder.ts";
-import { delay, pollUntil } from "./harness/poll.ts";
+import { pollUntil } from "./harness/poll.ts";
 import { unlessNamespaces } from "./harness/requirements.ts";
 
 const TENANT = "ruled";
@@ -91,17 +91,6 @@ test("alerts neither flap nor lapse while a member is cut off, and no sample is 
 
   network.cut([CUT_OFF], MAJORITY);
   await push(2);
-  // After a second push, recording waits for the next.
-  const stopped = new AbortController();
-  const sending = (async (): Promise<void> => {
-    for (; !stopped.signal.aborted; await delay(INTERVAL_MS)) await push(2);
-  })();
-  await using _sender = {
-    [Symbol.asyncDispose]: (): Promise<void> => {
-      stopped.abort();
-      return sending;
-    },
-  };
   const cutOffHost = network.places[CUT_OFF]?.host;
   await allSent("Ending", "resolves", isResolved);
   const endedMs = Date.now();

@@ -65,7 +65,7 @@ export const rulerOptions = {
   forGracePeriodMs: duration({
     yaml: "ruler.for_grace_period",
     default: "2m",
-    doc: "The longest that rules wait for senders to deliver their backlog, after an outage or when a tenant's samples stop.",
+    doc: "The longest that rules wait for senders to deliver their backlog after an outage.",
   }),
   resendDelayMs: duration({
     yaml: "ruler.resend_delay",
