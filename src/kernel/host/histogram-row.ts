@@ -84,8 +84,11 @@ export function countAndSumOf(record: HistogramRecord): [count: number, sum: num
   return [view.getFloat64(Histogram.COUNT, true), view.getFloat64(Histogram.SUM, true)];
 }
 
-/** Changes the record. A counter's reset is then found by comparing its buckets with those of the sample before it. */
-export function setGauge(record: HistogramRecord, isGauge: boolean): void {
+/** Changes the record's hint. A counter's reset is then found by comparing its buckets with those of the sample before it. */
+export function setGauge(
+  record: HistogramRecord,
+  isGauge = record[Histogram.HINT] === GAUGE_HINT,
+): void {
   record[Histogram.HINT] = isGauge ? GAUGE_HINT : 0;
 }
 

@@ -169,7 +169,7 @@ export class QueryHistograms {
     return entries;
   }
 
-  /** Replaces the samples by others whose records are loaded, or are those of `row`. Times must grow strictly. */
+  /** Replaces the samples by others whose records are loaded, or are those of `row`. Times must not fall. */
   setEntries({ times, offsets }: HistogramEntries, row?: HistogramRow): void {
     if (row !== undefined) this.#copy(row.bytes, this.#exports.sampleRecords(row.bytes.length));
     const at = this.#exports.sampleEntries(times.length);

@@ -2,6 +2,7 @@
  * Decides how much each delta counts towards `increase` and `irate` of one window. A chain is a sequence of deltas in which each start is
  * the previous end, which is what one process sends.
  */
+import { lowerBound } from "../../base/arrays.ts";
 import { endingIn, type Point, type Stretch } from "./point.ts";
 
 /** The sum of the points counts `times / per` times. The two are apart so that whole results come out whole. */
@@ -38,18 +39,15 @@ export class Chains {
     this.#points = points;
     this.#previous = new Int32Array(points.length).fill(NONE);
     this.#next = new Int32Array(points.length).fill(NONE);
-    const unclaimed = new Map<number, number>();
+    const unclaimedByEnd = new Map<number, number[]>();
     for (const [i, point] of points.entries()) {
       const startMs = startOf(point);
       if (startMs === undefined) continue;
-      let before = unclaimed.get(startMs) ?? points.length;
-      while (points[before]?.endMs === startMs && startOf(points[before]!) === undefined) before++;
-      if (points[before]?.endMs === startMs) {
-        this.#previous[i] = before;
-        this.#next[before] = i;
-        unclaimed.set(startMs, before + 1);
-      }
-      if (!unclaimed.has(point.endMs)) unclaimed.set(point.endMs, i);
+      const unclaimed = unclaimedByEnd.get(startMs) ?? [];
+      const [before] = unclaimed.splice(nearest(points, unclaimed, 2 * startMs - point.endMs), 1);
+      if (before !== undefined) [this.#previous[i], this.#next[before]] = [before, i];
+      if (unclaimed.length === 0) unclaimedByEnd.delete(startMs);
+      unclaimedByEnd.getOrInsert(point.endMs, []).push(i);
     }
   }
 
@@ -151,6 +149,14 @@ export class Chains {
 
 function startOf({ startMs, endMs }: Point): number | undefined {
   return startMs !== undefined && startMs < endMs ? startMs : undefined;
+}
+
+/** Of several points that end at one time, a delta continues the one that is most like it in length. Returns its place in `indexes`. */
+function nearest(points: readonly Point[], indexes: readonly number[], startMs: number): number {
+  const distanceAt = (at: number): number =>
+    at in indexes ? Math.abs(points[indexes[at]!]!.startMs! - startMs) : Infinity;
+  const at = lowerBound(indexes, (i) => points[i]!.startMs! < startMs);
+  return distanceAt(at - 1) < distanceAt(at) ? at - 1 : at;
 }
 
 export function sumOf(points: readonly Point[]): number {

@@ -51,7 +51,11 @@ export class KernelSamples implements SampleSource {
   }
 
   ordinary(series: number): Point[] {
-    return this.#read(this.#load, (load) => this.#reader.load(this.#context.kernel, series, load));
+    const { kernel } = this.#context;
+    const points = this.#read(this.#load, (load) => this.#reader.load(kernel, series, load));
+    // Points may come between these samples, so their hints no longer hold.
+    for (const { histogram } of points) if (histogram !== undefined) setGauge(histogram);
+    return points;
   }
 
   release(): void {

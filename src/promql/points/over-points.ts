@@ -199,6 +199,7 @@ class PointEvaluation {
       if (isKept) for (let s = 0; s < present.length; s++) if (!isKept(s)) present[s] = 0;
       if (!present.includes(1)) return;
       this.#context.budget.holdSeries(series);
+      this.#context.lifetimes.hold(series.labels);
       this.#pieces.getOrInsert(series.labels, []).push({ firstStep, series });
     };
   }

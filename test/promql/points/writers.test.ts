@@ -230,3 +230,18 @@ test("replicas of a shared series are merged before its writers are told apart",
     { replicaLabels: ["replica"] },
   );
 });
+
+test("slices of a range are evaluated whole if they have writers", () => {
+  const isWhole = (query: string, kind: "deltas" | "shared"): boolean => {
+    const window = { startMs: ms(600), endMs: ms(600) };
+    const slice = { whole: window, slice: { index: 1, count: 2 }, isPart: true };
+    const all = stored(
+      kind,
+      chain(0, 10, () => 1),
+    );
+    return textOf(answerOf({ query, ...window, stepMs: 0, ...slice }, all)) === "";
+  };
+  assert.equal(isWhole("sum_over_time(m[10m])", "deltas"), false);
+  assert.equal(isWhole("avg_over_time(m[10m])", "deltas"), true);
+  assert.equal(isWhole("sum_over_time(m[10m])", "shared"), true);
+});
