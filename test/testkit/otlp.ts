@@ -108,6 +108,7 @@ const metric = merged(
           exemplars,
           scale: fc.oneof(fc.integer({ min: -5, max: 20 }), fc.integer()),
           zeroCount: unsigned,
+          zeroThreshold: fc.constantFrom(0, 0.5, -1),
           positive: buckets,
           negative: buckets,
           max: double,

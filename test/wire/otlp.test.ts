@@ -130,6 +130,7 @@ function expectedPoint(point: Message, kind: MetricKind): object {
       bounds: list(point, "explicitBounds"),
       scale: number(point["scale"]),
       zeroCount: number(point["zeroCount"]),
+      zeroThreshold: number(point["zeroThreshold"]),
       quantiles: list(point, "quantileValues").map((one) => ({
         quantile: number(one["quantile"]),
         value: number(one["value"]),

@@ -51,6 +51,7 @@ export interface Distribution {
   readonly bounds: number[];
   scale: number;
   zeroCount: number;
+  zeroThreshold: number;
   readonly quantiles: Quantile[];
 }
 
@@ -86,7 +87,7 @@ const LAYOUTS: Readonly<Record<MetricKind, Layout>> = {
     exemplars: 11,
     flags: 10,
     double: 5,
-    known: fieldSet(1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11),
+    known: fieldSet(1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 14),
   },
   summary: {
     attributes: 7,
@@ -109,6 +110,7 @@ function newDistribution(): Distribution {
     bounds: [],
     scale: 0,
     zeroCount: 0,
+    zeroThreshold: 0,
     quantiles: [],
   };
 }
@@ -170,6 +172,7 @@ function readDistributionField(
   } else if (kind === "exponentialHistogram") {
     if (tag === ((6 << 3) | VARINT)) into.scale = reader.sint32();
     else if (tag === ((7 << 3) | FIXED64)) into.zeroCount = reader.fixed64();
+    else if (tag === ((14 << 3) | FIXED64)) into.zeroThreshold = reader.double();
     else if (tag === ((8 << 3) | BYTES)) readBuckets(reader, into.positive);
     else if (tag === ((9 << 3) | BYTES)) readBuckets(reader, into.negative);
     else return false;

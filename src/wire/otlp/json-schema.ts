@@ -108,6 +108,7 @@ const EXPONENTIAL_POINT = message({
   negative: [9, BUCKETS],
   flags: [10, "uint32"],
   "exemplars[]": [11, EXEMPLAR],
+  zeroThreshold: [14, "double"],
 });
 
 const SUMMARY_POINT = message({
