@@ -1,7 +1,7 @@
 /**
- * A zero at a start timestamp is wrong only if the series has a sample between it and the zero's own sample: it then reads as a
- * counter reset. The head sees only what this replica has received. So in a cluster a start reaches the head only after a complete
- * read of the peers has found no such sample. In any doubt it is dropped, and the sample is stored without a zero.
+ * A zero at a start timestamp needs a new series, or a value that fell since a sample before that start. The head sees only what this
+ * replica has received. So in a cluster a start reaches the head only after a complete read of the peers has found no later sample
+ * than its own. In any doubt the start is dropped, and the sample is stored without a zero.
  */
 import { minOf } from "../base/arrays.ts";
 import { afterIo, type Clock } from "../base/clock.ts";
@@ -24,6 +24,8 @@ interface Sample {
   readonly at: number;
   readonly timeMs: number;
   readonly ageMs: number;
+  /** The head compares the value with its sample of this time, which is -Infinity if it has none. */
+  readonly ownMs: number;
 }
 
 interface Read {
@@ -75,10 +77,11 @@ export class StartCheck {
     const first = read.samples.length;
     for (const sample of due) read.samples.push(sample);
     const previousMs = await read.result;
-    // At the same time, the real sample wins when replicas are merged.
-    const allowed = due.filter(
-      ({ timeMs, ageMs }, index) => (previousMs?.[first + index] ?? Infinity) <= timeMs - ageMs,
-    );
+    const allowed = due.filter(({ timeMs, ageMs, ownMs }, index) => {
+      const peersMs = previousMs?.[first + index] ?? Infinity;
+      // A sample at the start is a peer's zero, or else it wins when replicas are merged.
+      return peersMs === timeMs - ageMs || peersMs <= Math.min(ownMs, timeMs - ageMs);
+    });
     if (allowed.length === due.length) return rows;
     const startAgesMs = new Uint32Array(batch.values.length);
     for (const { at, ageMs } of allowed) startAgesMs[at] = ageMs;
@@ -121,7 +124,9 @@ function samplesDue(tenant: Tenant | undefined, batch: SeriesBatch): Sample[] {
     for (let at = sampleOffsets[row] as number; at < (sampleOffsets[row + 1] as number); at++) {
       const [timeMs, ageMs] = [Number(timestampsMs[at]), startAgesMs?.[at] ?? 0];
       if (ageMs === 0 || timeMs - ageMs < fromMs) continue;
-      due.push({ ids, row, at, timeMs, ageMs });
+      const isFirst = at === sampleOffsets[row];
+      const ownMs = isFirst ? (lastMs?.[row] ?? -Infinity) : Number(timestampsMs[at - 1]);
+      due.push({ ids, row, at, timeMs, ageMs, ownMs });
     }
   }
   return due;

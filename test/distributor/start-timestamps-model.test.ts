@@ -63,7 +63,11 @@ function expectedOf(stream: readonly Sample[], hasWindow: boolean): Stored {
     const samples = series.get(name) ?? new Map<number, number | string>();
     series.set(name, samples);
     const newestMs = Math.max(...samples.keys());
-    if (startMs !== undefined && newestMs < startMs && startMs < atMs) {
+    const newest = samples.get(newestMs);
+    const isSameType = (typeof newest === "string") === isHistogram;
+    const hasFallen = isSameType && value < Number(String(newest).replace("h", ""));
+    const isYoung = startMs !== undefined && startMs < atMs && atMs - startMs <= 300_000;
+    if (isYoung && newestMs < startMs && (newest === undefined || hasFallen)) {
       samples.set(startMs, isHistogram ? "h0" : 0);
     }
     if (hasWindow || atMs > newestMs) samples.set(atMs, isHistogram ? `h${value}` : value);

@@ -236,11 +236,11 @@ test("a row that is dropped or refused changes no later push [slow]", async (t) 
     // In another order the labels are new to the distributor, so only the second row has them.
     const { labels, ...reordered } = lost();
     const second = { ...reordered, labels: Object.fromEntries(Object.entries(labels).reverse()) };
-    assert.equal(await cluster.send(row("f", 10, 5, undefined, pair("a")), second), 200, name);
+    assert.equal(await cluster.send(row("f", 10, 9, undefined, pair("a")), second), 200, name);
     assert.deepEqual(
       (await cluster.stored())["f"],
       [
-        [10, 5],
+        [10, 9],
         [20, 0],
         [30, 7],
       ],
@@ -309,7 +309,7 @@ test("after a failover, a retry keeps a negative value just after its zero", asy
   };
   await cluster.send(from("a", 15_000, -10, 0), from("a", 30_000, -20, 0));
   await cluster.clock.advance(60_000);
-  const push = from("b", 60_000, -2, 59_500);
+  const push = from("b", 60_000, -22, 59_500);
   const down = (): Promise<never> => Promise.reject(new OpError("unavailable", "down"));
   const [second, third] = [cluster.ingester("i-001"), cluster.ingester("i-002")];
   const { mock } = t.mock.method(second.ingester, "pushFrame", down);
@@ -319,6 +319,6 @@ test("after a failover, a retry keeps a negative value just after its zero", asy
   await cluster.clock.advance(100);
   mock.restore();
   assert.equal(await cluster.send(push), 200);
-  const expected = inBoth([0, 0], [15_000, -10], [30_000, -20], [59_500, 0], [60_000, -2]);
+  const expected = inBoth([0, 0], [15_000, -10], [30_000, -20], [59_500, 0], [60_000, -22]);
   assert.deepEqual((await storedIn([second]))["f"], expected["f"]);
 });

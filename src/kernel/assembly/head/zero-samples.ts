@@ -10,10 +10,11 @@ import { bufferAddress, bufferLength, newBuffer, reserve, setBufferLength } from
 import { appendHistogram } from "./histograms";
 import { writeHistogram } from "../histogram/message";
 import * as H from "../histogram/record";
-import { endsInHistogram, findOpenHistogram } from "./open-histograms";
+import { endsInHistogram, findOpenHistogram, openHistograms } from "./open-histograms";
 import { newestTime, SAME } from "./out-of-order";
 import * as S from "./series";
 import { putHistogramRow } from "./wal-rows";
+import { lastRecord } from "../chunk/histogram-state";
 import { findInOpenChunk } from "../chunk/xor-append";
 
 /** The WAL has each zero twice, and no other sample: replay can tell them apart, and older releases skip the repeat. */
@@ -33,9 +34,23 @@ export function claimZero(record: usize, start: i64, time: i64, value: u64, hist
   const last = load<i64>(record, S.LAST_TIME);
   if (start <= last || start < earliestStart || start >= time || value == H.STALE_SUM) return false;
   if (histogram != 0 && <u32>load<u8>(histogram, H.HINT) == H.HINT_GAUGE) return false;
-  if (start <= newestTime(record)) return false;
+  const newest = newestTime(record);
+  if (start <= newest) return false;
+  if (newest != i64.MIN_VALUE && (newest != last || !hasFallen(record, value, histogram))) return false;
   noteZeros(record);
   return true;
+}
+
+/** A new start alone proves no reset: a collector that restarts gives its own start to a total that goes on. */
+function hasFallen(record: usize, value: u64, histogram: usize): bool {
+  if (endsInHistogram(record) != (histogram != 0)) return false;
+  if (histogram == 0) return reinterpret<f64>(value) < load<f64>(record, S.LAST_VALUE);
+  const state = openHistograms(record);
+  return state != 0 && countOf(histogram) < countOf(lastRecord(state));
+}
+
+function countOf(histogram: usize): f64 {
+  return H.isFloat(histogram) ? load<f64>(histogram, H.COUNT) : <f64>load<u64>(histogram, H.COUNT);
 }
 
 export function noteZeros(record: usize): void {
