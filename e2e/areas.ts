@@ -126,7 +126,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
       "e2e/upgrade/",
     ],
     tests:
-      "rolling-upgrade lossless-exit confirmed-deletions cluster-cache exemplars-metadata foreign-deletions global-view histogram-storage listen-address",
+      "rolling-upgrade otlp-upgrade lossless-exit confirmed-deletions cluster-cache exemplars-metadata foreign-deletions global-view histogram-storage listen-address",
   },
   ingest: {
     paths: [

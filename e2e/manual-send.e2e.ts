@@ -153,7 +153,7 @@ test("an SDK exports deltas, which are added up", async () => {
     `${environment}OTEL_EXPORTER_OTLP_METRICS_TEMPORALITY_PREFERENCE=delta '${process.execPath}' app.mjs`,
   );
   assert.match(await muninn.run(names), /"http_io"/);
-  await muninn.labelsOf('http_io{http_route="/"} == 5');
+  await muninn.labelsOf('sum_over_time(http_io{http_route="/"}[5m]) == 5');
 });
 
 test("a sidecar uploads Prometheus' blocks and serves its recent samples", {

@@ -1,10 +1,7 @@
-/** The OpenTelemetry SDK exports deltas to each member of a cluster in turn. */
+/** The OpenTelemetry SDK exports to each member of a cluster in turn, with either temporality. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { gzipSync } from "node:zlib";
-import { AggregationTemporalityPreference } from "@opentelemetry/exporter-metrics-otlp-http";
 import { OTLPMetricExporter } from "@opentelemetry/exporter-metrics-otlp-proto";
-import { resourceFromAttributes } from "@opentelemetry/resources";
 import {
   AggregationTemporality,
   AggregationType,
@@ -14,24 +11,18 @@ import {
 } from "@opentelemetry/sdk-metrics";
 import { Cluster, PATIENT_WRITES } from "./harness/cluster.ts";
 import type { Muninn } from "./harness/muninn.ts";
-import { DELTA, nanos, resourceMetrics } from "./harness/otlp.ts";
 import { delay } from "./harness/poll.ts";
-import { Api } from "./harness/query.ts";
-
-const TENANT = "deltas";
-/** They precede a first delta. */
-const ZEROS = new Array<number>(20).fill(0);
+import { Api, type VectorResult } from "./harness/query.ts";
 
 class ManualReader extends MetricReader {
   protected async onForceFlush(): Promise<void> {}
   protected async onShutdown(): Promise<void> {}
 }
 
-async function send(muninn: Muninn, metrics: ResourceMetrics): Promise<void> {
+async function send(muninn: Muninn, tenant: string, metrics: ResourceMetrics): Promise<void> {
   const exporter = new OTLPMetricExporter({
     url: `${muninn.url}/otlp/v1/metrics`,
-    headers: { "X-Scope-OrgID": TENANT },
-    temporalityPreference: AggregationTemporalityPreference.DELTA,
+    headers: { "X-Scope-OrgID": tenant },
     timeoutMillis: 60_000,
   });
   const { error } = await new Promise<{ error?: Error }>((done) => exporter.export(metrics, done));
@@ -39,114 +30,74 @@ async function send(muninn: Muninn, metrics: ResourceMetrics): Promise<void> {
   assert.ifError(error);
 }
 
-interface Series {
-  readonly values?: readonly (readonly [number, string])[];
-  readonly histograms?: readonly (readonly [number, { readonly count: string }])[];
-}
-
-async function valuesOf(muninn: Muninn, selector: string): Promise<number[]> {
-  const { result } = await new Api(`${muninn.url}/prometheus`, TENANT).instant(
-    `${selector}[10m]`,
-    Date.now() + 1000,
-  );
-  const [{ values = [], histograms = [] } = {}, ...others] = result as readonly Series[];
-  assert.deepEqual(others, []);
-  return [...values.map(([, value]) => +value), ...histograms.map(([, { count }]) => +count)];
-}
-
-/** As `increase`, without its extrapolation. */
-function increaseOf(values: readonly number[]): number {
-  return values.slice(1).reduce((sum, value, at) => {
-    const before = values[at] as number;
-    return sum + (value < before ? value : value - before);
-  }, 0);
-}
-
-test("deltas count once through any member, with retries, and when their owner is killed", async () => {
-  await using cluster = await Cluster.start({
-    all: 3,
-    flags: [PATIENT_WRITES],
-  });
-  const reader = new ManualReader({
-    aggregationTemporalitySelector: () => AggregationTemporality.DELTA,
-  });
+/** Makes a process of the bare SDK, which sends the same resource as any other. */
+function bareProcess(temporality: AggregationTemporality, level: number) {
+  const reader = new ManualReader({ aggregationTemporalitySelector: () => temporality });
   const meter = new MeterProvider({
-    resource: resourceFromAttributes({ "service.name": "shop" }),
     readers: [reader],
     views: [
       { instrumentName: "native", aggregation: { type: AggregationType.EXPONENTIAL_HISTOGRAM } },
     ],
   }).getMeter("test");
-  const [orders, queued] = [meter.createCounter("orders"), meter.createUpDownCounter("queued")];
+  const orders = meter.createCounter("orders");
   const histograms = ["classic", "native"].map((name) => meter.createHistogram(name));
-  let rounds = 0;
-  const collect = async (): Promise<ResourceMetrics> => {
-    rounds++;
+  meter.createObservableGauge("level").addCallback((result) => result.observe(level));
+  return async (): Promise<ResourceMetrics> => {
     await delay(5);
     orders.add(3);
-    queued.add(rounds % 2 === 1 ? 5 : -2);
-    for (const one of histograms) for (const value of [0, 10 ** (rounds % 5)]) one.record(value);
+    for (const one of histograms) for (const value of [0, level]) one.record(value);
     await delay(5);
     return (await reader.collect()).resourceMetrics;
   };
-  const check = async (members: readonly Muninn[]): Promise<void> => {
-    for (const muninn of members) {
-      const totals = [...ZEROS, ...Array.from({ length: rounds }, (_, round) => 3 * (round + 1))];
-      const stored = await valuesOf(muninn, "orders");
-      // An interpolated sample precedes the late delta.
-      const [estimate = Number.NaN] = stored.splice(totals.indexOf(15), 1);
-      assert.ok(estimate >= 12 && estimate < 15, `${estimate}`);
-      assert.deepEqual(stored, totals);
-      const level = 5 * Math.ceil(rounds / 2) - 2 * Math.floor(rounds / 2);
-      assert.equal((await valuesOf(muninn, "queued")).at(-1), level);
-      assert.equal(increaseOf(await valuesOf(muninn, 'classic_bucket{le="0"}')), rounds);
-      assert.equal(increaseOf(await valuesOf(muninn, "native")), 2 * rounds);
+}
+
+test("two bare processes count once through any member, late, retried, and after one is killed", async () => {
+  await using cluster = await Cluster.start({ all: 3, flags: [PATIENT_WRITES] });
+  const members = cluster.nodes.map((node) => node.muninn);
+  const tenants = (["DELTA", "CUMULATIVE"] as const).map((name) => ({
+    name,
+    processes: [30, 12].map((level) => bareProcess(AggregationTemporality[name], level)),
+  }));
+  let exports = 0;
+  const collect = async (): Promise<(muninn: Muninn) => Promise<unknown>> => {
+    const all: [string, ResourceMetrics][] = [];
+    for (const { name, processes } of tenants)
+      for (const one of processes) all.push([name, await one()]);
+    exports += 2;
+    return (muninn) => Promise.all(all.map(([tenant, metrics]) => send(muninn, tenant, metrics)));
+  };
+  const check = async (muninn: Muninn): Promise<void> => {
+    for (const { name } of tenants) {
+      const total = name === "DELTA" ? "sum_over_time" : "last_over_time";
+      const api = new Api(`${muninn.url}/prometheus`, name);
+      const valueOf = async (query: string): Promise<number> => {
+        const { result } = (await api.instant(query, Date.now())) as VectorResult;
+        assert.equal(result.length, 1, query);
+        return Number(result[0]?.value[1]);
+      };
+      for (const [query, expected] of [
+        ["sum(level)", 42],
+        ["sum(count_over_time(level[10m]))", exports],
+        [`sum(${total}(orders[10m]))`, 3 * exports],
+        [`sum(${total}(classic_bucket{le="0"}[10m]))`, exports],
+        [`histogram_count(sum(${total}(native[10m])))`, 2 * exports],
+      ] as const) {
+        assert.equal(await valueOf(query), expected, `${name}: ${query}`);
+      }
+      // A window that ends long after the last point is extrapolated by half an interval at most.
+      const increase = await valueOf("sum(increase(orders[10m]))");
+      assert.ok(increase >= 3 * exports && increase <= 3 * (exports + 3), `${name}: ${increase}`);
     }
   };
 
-  const members = cluster.nodes.map((node) => node.muninn);
-  for (const muninn of members) await send(muninn, await collect());
+  for (const muninn of members) await (await collect())(muninn);
   const [late, next] = [await collect(), await collect()];
-  for (const metrics of [next, late, next]) {
-    await Promise.all(members.map((muninn) => send(muninn, metrics)));
-  }
-  const last = await collect();
-  await send(members[0] as Muninn, last);
-  await check(members);
+  for (const sendTo of [next, late, next]) await Promise.all(members.map(sendTo));
+  for (const muninn of members) await check(muninn);
 
-  const streams = await Promise.all(
-    members.map((muninn) => muninn.metric("muninn_distributor_otlp_delta_streams")),
-  );
-  assert.deepEqual(
-    streams.toSorted((a, b) => a - b),
-    [0, 0, 4],
-  );
-  const owner = members[streams.indexOf(4)] as Muninn;
-  const others = members.filter((muninn) => muninn !== owner);
-  const dataPoints = [1, -1].map((asInt) => ({ timeUnixNano: nanos(Date.now()), asInt }));
-  const refunds = {
-    name: "refunds",
-    sum: { aggregationTemporality: DELTA, isMonotonic: true, dataPoints },
-  };
-  for (const muninn of members) {
-    const answer = await fetch(`${muninn.url}/otlp/v1/metrics`, {
-      method: "POST",
-      headers: {
-        "x-scope-orgid": TENANT,
-        "content-type": "application/json",
-        "content-encoding": "gzip",
-      },
-      body: gzipSync(JSON.stringify({ resourceMetrics: [resourceMetrics({}, [refunds])] })),
-    });
-    assert.equal(answer.status, 200);
-    assert.match(await answer.text(), /"rejectedDataPoints":"1".*negative delta/);
-  }
-  // A delta without a start counts as a minute's, and an estimate precedes it by 1 ms.
-  const refunded = (await valuesOf(owner, "refunds")).map((one) => +one.toFixed(6));
-  assert.deepEqual(refunded, [...ZEROS, 0.999983, 1]);
-
-  await owner.stop("SIGKILL");
-  for (const muninn of others) await send(muninn, last);
-  for (const muninn of others) await send(muninn, await collect());
-  await check(others);
+  const [killed, ...others] = members;
+  await killed?.stop("SIGKILL");
+  for (const muninn of others) await late(muninn);
+  for (const muninn of others) await (await collect())(muninn);
+  for (const muninn of others) await check(muninn);
 });

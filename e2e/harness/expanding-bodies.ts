@@ -108,8 +108,8 @@ export const EXPANDING: Readonly<Record<string, Shape>> = {
     ),
   "OTLP, empty attributes": (bytes, nowMs) =>
     otlp(resource(NOTHING, gauge(repeated(point(nowMs, repeated(field(7), 1e6)), bytes)))),
-  "OTLP, exemplars of deltas": (bytes, nowMs) =>
-    otlp(resource(NOTHING, deltaSum(repeated(point(nowMs, repeated(field(5), 30_000)), bytes)))),
+  "OTLP, deltas": (bytes, nowMs) =>
+    otlp(resource(NOTHING, deltaSum(repeated(point(nowMs), bytes)))),
   "OTLP, resources": (bytes, nowMs) =>
     otlp(repeated(resource(NOTHING, gauge(point(nowMs))), bytes)),
 };

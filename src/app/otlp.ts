@@ -1,13 +1,8 @@
-/** A distributor's OTLP handler, with what it needs of the cluster to convert deltas. */
+/** A distributor's OTLP handler, with what it needs of the cluster. */
 import { OpError } from "../base/errors.ts";
 import { pause } from "../base/time-slicer.ts";
 import type { Distributor } from "../distributor/distributor.ts";
 import type { DistributorOptions } from "../distributor/options.ts";
-import {
-  type ConverterDependencies,
-  DeltaConverter,
-  WAIT_MAX_MS,
-} from "../distributor/otlp/deltas/converter.ts";
 import { OtlpHandler } from "../distributor/otlp/handler.ts";
 import { askOwner } from "../distributor/tenant-owner.ts";
 import type { Context } from "../process/context.ts";
@@ -19,8 +14,8 @@ import { poolOf } from "../rpc/http/rpc-pool.ts";
 import type { Parts } from "./parts.ts";
 import { tenantOwners } from "./tenant-owners.ts";
 
-/** Of the process's memory, unless the size is set. */
-const DELTA_STATE_SHARE = 1 / 16;
+/** A distributor of release 0.5.0 waits up to this long for earlier requests with the same deltas. */
+const TURN_MS_MAX = 5_000;
 
 interface Otlp {
   readonly handler: OtlpHandler;
@@ -34,10 +29,8 @@ export function wireOtlp(
   distributor: Distributor,
   options: DistributorOptions,
 ): Otlp {
-  const { config, explicit, machine, registry } = context;
   const { limits, rings, rpc } = parts;
-  const { clock, memory, noteGarbage } = machine;
-  const common = { distributor, pause: () => pause(clock) };
+  const { clock, noteGarbage } = context.machine;
   const reads = {
     ring: rings.ingester,
     clientFor: rpc.ingesterFor,
@@ -45,39 +38,27 @@ export function wireOtlp(
     timeoutMs: options.remoteTimeoutMs,
     clock,
   };
-  const lastSamples: ConverterDependencies["lastSamples"] = (tenant, batch) =>
-    newestSamples(tenant, batch, reads);
-  const fittingBytes = explicit.has("distributor.otlp_delta_state_size")
-    ? Infinity
-    : Math.floor((memory?.limitBytes ?? Infinity) * DELTA_STATE_SHARE);
-  const stateBytesMax = Math.min(config.distributor.otlpDeltaStateSizeBytes, fittingBytes);
-  const converter = new DeltaConverter(stateBytesMax, {
-    ...common,
-    clock,
-    registry,
-    lastSamples,
-  });
-  memory?.watch("caches", () => converter.stateBytes);
   // The owner waits for its turn, reads and writes.
-  const calls = otlpCalls(WAIT_MAX_MS + 2 * options.remoteTimeoutMs);
+  const calls = otlpCalls(TURN_MS_MAX + 2 * options.remoteTimeoutMs);
   const pool = poolOf(calls, "member", rpc.clientOptions, { clock });
   pool.follow(rings.distributor);
-  const owners = tenantOwners(context, parts);
+  const { distributors, isDead } = tenantOwners(context, parts);
+  // That release would misread start samples, and it needs all of a tenant's deltas in the one distributor that it would choose.
+  const former = {
+    distributors: () => distributors().filter((one) => !hasCapability(one, "points")),
+    isDead,
+  };
   const handler = new OtlpHandler(options, {
-    ...common,
+    distributor,
     limits,
+    clock,
     noteGarbage,
-    converter,
-    lastSamples,
+    pause: () => pause(clock),
+    lastSamples: (tenant, batch) => newestSamples(tenant, batch, reads),
     forward: (request) =>
-      askOwner(request.tenant, owners, (owner) => {
-        const { id, address } = owner.instance;
-        if (request.extraLabels !== undefined && !hasCapability(owner, "origins")) {
-          const text = `the distributor ${id} adds up this tenant's deltas, and cannot set extra_label until it is upgraded`;
-          throw new OpError("unavailable", text);
-        }
-        return pool.clientFor({ instanceId: id, address }).export(request);
-      }),
+      askOwner(request.tenant, former, ({ instance: { id, address } }) =>
+        pool.clientFor({ instanceId: id, address }).export(request),
+      ),
   });
   let isRunning = false;
   rpc.serve(

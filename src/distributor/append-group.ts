@@ -4,6 +4,7 @@ import type { OriginJudge } from "../rpc/calls/origins.ts";
 import type { RejectedSamples } from "../rpc/ingester.ts";
 import type { Appender } from "../write/appender.ts";
 import { renumbered, selectRows } from "../write/batch.ts";
+import { appendAtFreeTimes, forClaims } from "../write/claims.ts";
 import { withLaterSamples } from "../write/later-samples.ts";
 import { appendInPieces, isLarge } from "../write/pieces.ts";
 import type { RowGroup } from "./ha-tracker/judge-rows.ts";
@@ -13,7 +14,8 @@ import type { TenantCounts } from "./metrics.ts";
 import type { DistributorOptions } from "./options.ts";
 import type { Intake } from "./push-result.ts";
 
-export type Appended = StandbyPush & Pick<Intake, "kept" | "samples">;
+export type Appended = StandbyPush &
+  Pick<Intake, "kept" | "samples"> & { readonly report: Pick<Intake["report"], "startRows"> };
 
 export interface GroupDependencies {
   readonly clock: Clock;
@@ -30,13 +32,33 @@ export function appendGroup(
 ): Promise<readonly RejectedSamples[]> {
   const { batch, tenant } = intake;
   if (batch.merges === undefined || deps.origins === undefined)
-    return appendRows(intake, group, options, deps);
-  return unmergedRows(batch, group.kept, batch.merges, deps.origins).then(
+    return appendPaired(intake, group, options, deps);
+  const { startRows } = intake.report;
+  // Points with start samples stay apart even if their series are merged.
+  const origins = startRows
+    ? batch.merges.origins.map((origin, row) => (startRows[row] || startRows[row + 1] ? 0 : origin))
+    : batch.merges.origins;
+  return unmergedRows(batch, group.kept, { ...batch.merges, origins }, deps.origins).then(
     async ({ kept, rejected, skippedMarkers }) => {
       deps.countsOf(tenant).relabelDroppedSamples += skippedMarkers;
       if (kept?.length === 0) return rejected;
-      return rejected.concat(await appendRows(intake, { ...group, kept }, options, deps));
+      return rejected.concat(await appendPaired(intake, { ...group, kept }, options, deps));
     },
+  );
+}
+
+/** After an HA failover, a taken timestamp means that the other replica has sent the same point. */
+function appendPaired(
+  intake: Appended,
+  group: RowGroup,
+  options: DistributorOptions,
+  deps: GroupDependencies,
+): Promise<readonly RejectedSamples[]> {
+  const { startRows } = intake.report;
+  if (!startRows?.includes(1) || group.flagged) return appendRows(intake, group, options, deps);
+  const claiming = { ...deps, appender: forClaims(deps.appender) };
+  return appendAtFreeTimes(intake.batch, group.kept, startRows, (batch, kept, isClaim) =>
+    appendRows({ ...intake, batch }, { kept }, options, isClaim ? claiming : deps),
   );
 }
 

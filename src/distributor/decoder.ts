@@ -45,7 +45,6 @@ interface Request {
   /** Reserved for it. */
   readonly memoryBytes: number;
   readonly extraLabels?: ExtraLabels | undefined;
-  readonly summedBytes?: number | undefined;
   readonly hasOtlpParts?: boolean | undefined;
 }
 
@@ -89,7 +88,7 @@ export class Decoder {
     state: TenantState,
     next: (push: DecodedPush) => Promise<PushOutcome>,
   ): PushOutcome | Promise<PushOutcome> {
-    const { tenant, body, format, memoryBytes, extraLabels, summedBytes } = request;
+    const { tenant, body, format, memoryBytes, extraLabels } = request;
     const limits = this.#deps.limits.forTenant(tenant);
     this.#forgetSeriesOnNewRules(tenant, state, limits);
     const decodedBytesMax = this.#options.maxRecvMsgSizeBytes;
@@ -101,7 +100,6 @@ export class Decoder {
       relabel: this.#relabelling.of(tenant, limits),
       format,
       extraLabels,
-      summedBytes,
       hasOtlpParts: request.hasOtlpParts,
     });
     const decoded = (

@@ -14,7 +14,7 @@ import { type Appended, appendGroup, type GroupDependencies } from "./append-gro
 import { Decoder, type DecoderDependencies } from "./decoder.ts";
 import { NOTHING_STORED, storeExemplarsAndMetadata } from "./exemplars-metadata/push.ts";
 import type { ExemplarMetadataSink } from "./exemplars-metadata/sink.ts";
-import { HaDedup, type Replica } from "./ha-dedup.ts";
+import { HaDedup } from "./ha-dedup.ts";
 import { gapRows } from "./ha-tracker/gap-rows.ts";
 import type { RowGroup } from "./ha-tracker/judge-rows.ts";
 import { type StandbyPush, StandbyPushes } from "./ha-tracker/standby-pushes.ts";
@@ -74,21 +74,11 @@ export interface PushContext {
   readonly format?: IntakeFormat;
   /** What the push arrived on. Absent: it does not wait for others. */
   readonly connection?: object;
-  /** Samples that Muninn has added, which the tenant's rate limit does not count. */
-  readonly freeSamples?: number;
   /** What the caller has reserved. The push then rejects with AllowanceExceeded if it needs more. */
   readonly memoryBytes?: number;
   readonly extraLabels?: ExtraLabels | undefined;
-  /** The body begins with this many bytes of totals, in which merged series are already added up. */
-  readonly summedBytes?: number;
   /** Only the translation of OTLP sets this, and only then may series have the hidden label `__otlp__`. */
   readonly hasOtlpParts?: boolean;
-}
-
-export interface Rows {
-  readonly batch: SeriesBatch;
-  /** By row, for those of HA pairs. */
-  readonly replicas: ReadonlyMap<number, Replica>;
 }
 
 const MEMORY_FULL = ["instance-limit", 503] as const;
@@ -185,17 +175,18 @@ export class Distributor {
   }
 
   /** The valid series of an uncompressed body, after relabelling. Nothing is stored or counted. The caller has reserved the memory. */
-  async rowsOf(tenant: string, body: Uint8Array, extraLabels?: ExtraLabels): Promise<Rows> {
-    let rows: Rows | undefined;
+  async rowsOf(tenant: string, body: Uint8Array, extraLabels?: ExtraLabels): Promise<SeriesBatch> {
+    let rows: SeriesBatch | undefined;
     const request = {
       tenant,
       body,
       extraLabels,
       format: "1.0-uncompressed",
+      hasOtlpParts: true,
       memoryBytes: this.memory.bytesMax,
     } as const;
     const { message } = await this.#decoder.decode(request, this.#stateOf(tenant), async (push) => {
-      rows = { batch: push.batch, replicas: this.#haDedup.replicasOf(push) };
+      rows = push.batch;
       return STORED;
     });
     if (rows === undefined) throw new OpError("push-invalid", message);
@@ -204,7 +195,7 @@ export class Distributor {
 
   /** `body` must not change afterwards: a slow replica may still need its labels. Never rejects for what a sender or an ingester does. */
   async push(tenant: string, body: Uint8Array, context: PushContext = {}): Promise<PushOutcome> {
-    const { retryAttempt, format = "1.0", connection, extraLabels, summedBytes } = context;
+    const { retryAttempt, format = "1.0", connection, extraLabels, hasOtlpParts } = context;
     const admission = context.admission ?? this.admit(tenant, body.length, retryAttempt);
     if ("status" in admission) return admission;
     const state = this.#stateOf(tenant);
@@ -216,15 +207,7 @@ export class Distributor {
       if (batched) await batched;
       const decode = (memoryBytes: number): PushOutcome | Promise<PushOutcome> =>
         this.#decoder.decode(
-          {
-            tenant,
-            body,
-            format,
-            memoryBytes,
-            extraLabels,
-            summedBytes,
-            hasOtlpParts: context.hasOtlpParts,
-          },
+          { tenant, body, format, memoryBytes, extraLabels, hasOtlpParts },
           state,
           (push) => this.#decoded(push, state, context, body.length),
         );
@@ -265,14 +248,14 @@ export class Distributor {
   async #store(
     intake: Intake,
     state: TenantState,
-    { retryAttempt, freeSamples }: PushContext,
+    { retryAttempt }: PushContext,
     bodyBytes: number,
   ): Promise<PushOutcome> {
     const starts = startSamples(intake, intake.kept);
     const counted = starts === 0 ? intake : { ...intake, samples: intake.samples - starts };
     const outcome =
       (intake.ahead && this.#refuse("standby", 503, standbyText(intake.ahead), undefined)) ??
-      this.#rateLimits.checkSamples(counted, state, retryAttempt, freeSamples) ??
+      this.#rateLimits.checkSamples(counted, state, retryAttempt) ??
       (await this.#append(counted, state));
     if (outcome.status > 400) return outcome;
     if (this.#standbys?.keep(intake, bodyBytes) === false)

@@ -25,11 +25,6 @@ const CLEANUPS_PER_NEW_PAIRS = 30;
 /** At most this many rows of a standby's push are looked up to tell whether the elected replica is late. */
 const WITNESS_ROWS_MAX = 256;
 
-export interface Replica {
-  readonly name: string;
-  readonly isStandby: boolean;
-}
-
 export interface HaDependencies {
   readonly tracker: HaTracker;
   readonly writers: WritersSource;
@@ -188,23 +183,6 @@ export class HaDedup {
   noteDelivered({ tenant, report, elected }: Intake): void {
     for (const pair of elected ?? [])
       this.#ha?.tracker.reached(tenant, pair, report.latestTimeMs ?? 0);
-  }
-
-  /** By row, for those of HA pairs. Nothing is counted. */
-  replicasOf({ tenant, limits, report: { ha } }: DecodedPush): Map<number, Replica> {
-    const byRow = new Map<number, Replica>();
-    const byPair = new Map<HaPair, Replica>();
-    ha?.numbers.forEach((number, row) => {
-      const pair = ha.pairs[number - 1];
-      if (pair === undefined) return;
-      const replica = byPair.get(pair) ?? {
-        name: pair.replica,
-        isStandby: this.#ha?.tracker.decide(tenant, pair, limits, false) === "drop",
-      };
-      byPair.set(pair, replica);
-      byRow.set(row, replica);
-    });
-    return byRow;
   }
 
   /** Once a minute: counts of clusters that are followed no more go, and pairs, where they have become too many over time. */

@@ -16,7 +16,7 @@ const HA_PAIRS_MAX = 30_000;
 /** A tenant's limits as the kernel takes them, for a request that arrives at `nowMs`. */
 export function intakeLimits(
   limits: Limits,
-  request: Pick<IntakeLimits, "extraLabels" | "summedBytes" | "hasOtlpParts"> & {
+  request: Pick<IntakeLimits, "extraLabels" | "hasOtlpParts"> & {
     readonly nowMs: number;
     readonly decodedBytesMax: number;
     /** The process follows pairs at all. */
@@ -48,7 +48,6 @@ export function intakeLimits(
     ha: hasHaTracker && limits.acceptHaSamples ? haLabels(limits) : undefined,
     relabel,
     extraLabels: request.extraLabels,
-    summedBytes: request.summedBytes,
     hasOtlpParts: request.hasOtlpParts,
   };
 }

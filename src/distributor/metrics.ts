@@ -346,36 +346,6 @@ function registerDedupedSamples(registry: Registry, state: () => DistributorStat
   });
 }
 
-export function newDeltaMetrics(
-  registry: Registry,
-  states: () => { readonly size: number; readonly calculatedSize: number },
-): { readonly evictions: Counter } {
-  const registers = [registry];
-  new Gauge({
-    name: "muninn_distributor_otlp_delta_streams",
-    help: "OTLP delta streams whose totals this distributor keeps.",
-    registers,
-    collect() {
-      this.set(states().size);
-    },
-  });
-  new Gauge({
-    name: "muninn_distributor_otlp_delta_state_bytes",
-    help: "Estimated memory of the totals of OTLP delta streams.",
-    registers,
-    collect() {
-      this.set(states().calculatedSize);
-    },
-  });
-  return {
-    evictions: new Counter({
-      name: "muninn_distributor_otlp_delta_streams_evicted_total",
-      help: "OTLP delta streams that were forgotten because of -distributor.otlp-delta-state-size.",
-      registers,
-    }),
-  };
-}
-
 export interface ExemplarMetadataWriterMetrics {
   readonly truncated: Counter;
 }

@@ -60,18 +60,13 @@ export class RateLimits {
   }
 
   /** Accepts all of the push or none. */
-  checkSamples(
-    intake: Intake,
-    state: TenantState,
-    retryAttempt?: string,
-    freeSamples = 0,
-  ): PushOutcome | undefined {
+  checkSamples(intake: Intake, state: TenantState, retryAttempt?: string): PushOutcome | undefined {
     const { tenant, limits, samples, exemplarsAndMetadata } = intake;
     const [exemplars, metadata] = [
       exemplarsAndMetadata?.exemplars.length ?? 0,
       exemplarsAndMetadata?.metadata.length ?? 0,
     ];
-    const items = Math.max(0, samples - freeSamples) + exemplars + metadata;
+    const items = samples + exemplars + metadata;
     const hasRate = limits.ingestionRate >= 0;
     const nowMs = this.#deps.clock.monotonicMs();
     const users = hasRate ? this.#users(tenant, items, limits.ingestionRate, nowMs) : 1;

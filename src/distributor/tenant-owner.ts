@@ -1,10 +1,11 @@
-/** One distributor adds up a tenant's deltas and knows the origins of its series, and the others ask it (decisions 0028 and 0048). */
+/** One distributor knows the origins of a tenant's series, and the others ask it (decision 0048). */
 import { OpError } from "../base/errors.ts";
 import { hashText } from "../ring/hash-text.ts";
 import { type Member, takesWrites } from "../ring/ring-view.ts";
 
 export interface OwnerDependencies {
-  readonly ownId: string;
+  /** It is absent if this distributor is only the last resort. */
+  readonly ownId?: string;
   readonly distributors: () => readonly Member[];
   /** Whether gossip has declared it dead, which it does before the ring. */
   readonly isDead: (instanceId: string) => boolean;
@@ -21,9 +22,10 @@ export async function askOwner<Result>(
 ): Promise<Result | undefined> {
   // Rendezvous hashing: a member that comes or goes moves only its own tenants.
   const rankOf = (id: string): number => hashText(id, hashText(tenant));
+  const ownRank = ownId === undefined ? -Infinity : rankOf(ownId);
   const before = distributors()
     .filter(takesWrites)
-    .filter(({ instance }) => rankOf(instance.id) > rankOf(ownId) && !isDead(instance.id))
+    .filter(({ instance }) => rankOf(instance.id) > ownRank && !isDead(instance.id))
     .sort((left, right) => rankOf(right.instance.id) - rankOf(left.instance.id));
   for (const member of before) {
     try {

@@ -7,6 +7,7 @@ import {
   hasHistograms,
   hasStarts,
   intervalsOf,
+  isClaimFrame,
   isFailoverFrame,
   isRuleResultFrame,
   type PushFrameHeader,
@@ -31,6 +32,7 @@ export interface PushRows {
   readonly mayGetZero: (head: Head) => boolean;
   readonly isFailover: boolean;
   readonly isRuleResult: boolean;
+  readonly isClaim: boolean;
   readonly intervalsMs: Uint16Array | undefined;
   readonly batch: () => SeriesBatch;
 }
@@ -56,6 +58,7 @@ export function batchRows(batch: SeriesBatch): PushRows {
     mayGetZero: () => true,
     isFailover: batch.isFailover === true,
     isRuleResult: batch.isRuleResult === true,
+    isClaim: batch.isClaim === true,
     intervalsMs: batch.intervalsMs,
     batch: () => batch,
   };
@@ -90,6 +93,7 @@ export function frameRows(frame: Uint8Array): PushRows {
     mayGetZero: (head) => head.mayFrameGetZero(frame),
     isFailover,
     isRuleResult,
+    isClaim: isClaimFrame(frame),
     intervalsMs: intervalsOf(frame, size),
     batch: () => ({ ...decodeRows(frame), isFailover, replicaHashes }),
   };

@@ -7,8 +7,10 @@ const OF_PREVIOUS_RELEASE = ["suspend", "lossless", "policy"];
 
 /** Those that the previous release lacks. Never reuse a name. Every heartbeat carries the list, so keep names short. */
 const CAPABILITIES = [
-  // Judges the origins of relabelled series, and sets the extra labels of forwarded OTLP requests.
+  // Judges the origins of relabelled series.
   "origins",
+  // Stores OTLP points with start samples, and takes their claims.
+  "points",
 ] as const;
 
 export type Capability = (typeof CAPABILITIES)[number];

@@ -68,6 +68,8 @@ export interface SeriesBatch {
   readonly intervalsMs?: Uint16Array | undefined;
   /** Written by a ruler: these samples make no others too old. */
   readonly isRuleResult?: boolean | undefined;
+  /** Each row has one sample, which is stored only if its timestamp is free. The response lists the other rows (write/claims.ts). */
+  readonly isClaim?: boolean | undefined;
 }
 
 /**
@@ -91,7 +93,7 @@ export interface RejectedSamples {
   /** The first rejected sample, for the error message. */
   readonly seriesIndex: number;
   readonly timestampMs: number;
-  /** Of samples in gaps after an HA failover: all their rows. Absent: any row. */
+  /** Of lost claims, and of samples in gaps after an HA failover: all their rows. Absent: any row. */
   readonly rows?: readonly RowGap[] | undefined;
   /** The exceeded limit, if the reason has one (series per user; out-of-order window in ms). */
   readonly limit?: number;

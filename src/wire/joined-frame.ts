@@ -28,7 +28,7 @@ const TIME_BYTES_MAX = 8;
 /** `bytes` is a well-formed frame. Undefined if it must be sent alone. */
 export function asJoinable(bytes: Uint8Array): JoinableFrame | undefined {
   const header = new DataView(bytes.buffer, bytes.byteOffset, HEADER_BYTES);
-  const flags = (bytes[6] ?? 0) & ~FLAG_RULE_RESULTS;
+  const flags = header.getUint16(6, true) & ~FLAG_RULE_RESULTS;
   const isPlain = bytes[4] === VERSION && flags === FLAG_ONE_SAMPLE && header.getUint32(16) === 0;
   const seriesCount = header.getUint32(8, true);
   if (!isPlain || seriesCount === 0) return undefined;

@@ -1,6 +1,7 @@
 import { crc32c } from "../kernel/host/crc32c.ts";
 import {
   CRC_BYTES,
+  FLAG_CLAIMS,
   FLAG_FAILOVER,
   FLAG_FIRST_ROWS,
   FLAG_INTERVALS,
@@ -33,6 +34,7 @@ export interface PushFrameBatch {
   readonly startAgesMs?: Uint32Array | undefined;
   readonly intervalsMs?: Uint16Array | undefined;
   readonly isRuleResult?: boolean | undefined;
+  readonly isClaim?: boolean | undefined;
   readonly histograms?: HistogramColumn | undefined;
   readonly labels?: { readonly bytes: Uint8Array; readonly offsets: Uint32Array } | undefined;
 }
@@ -64,6 +66,7 @@ export function encodePushFrame(batch: PushFrameBatch, rows?: Uint32Array): Uint
   let messageBytes = 0;
   let flags = FLAG_ONE_SAMPLE | (intervalsMs ? FLAG_INTERVALS : 0);
   if (batch.isRuleResult) flags |= FLAG_RULE_RESULTS;
+  if (batch.isClaim) flags |= FLAG_CLAIMS;
   for (let index = 0; index < seriesCount; index++) {
     const row = rows === undefined ? index : rows[index]!;
     const from = sampleOffsets[row]!;
@@ -182,6 +185,10 @@ export function isFailoverFrame(frame: Uint8Array): boolean {
 
 export function isRuleResultFrame(frame: Uint8Array): boolean {
   return ((frame[6] ?? 0) & FLAG_RULE_RESULTS) !== 0;
+}
+
+export function isClaimFrame(frame: Uint8Array): boolean {
+  return (((frame[7] ?? 0) << 8) & FLAG_CLAIMS) !== 0;
 }
 
 export function hasStarts(frame: Uint8Array): boolean {

@@ -28,6 +28,7 @@ export function subset(batch: SeriesBatch, rows: Uint32Array): SeriesBatch {
     ...(histograms && { histograms }),
     ...(startAgesMs && { startAgesMs }),
     ...(batch.isRuleResult && { isRuleResult: true }),
+    ...(batch.isClaim && { isClaim: true }),
     ...(batch.intervalsMs && { intervalsMs: ofRows(batch.intervalsMs, rows) }),
     ...(batch.replicaHashes && { replicaHashes: ofRows(batch.replicaHashes, rows) }),
   };

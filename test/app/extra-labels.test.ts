@@ -23,7 +23,8 @@ for (const size of [1, 3] as const) {
           assert.equal(await send({ ...write, value: sent, query: extra }), "");
         }
       }
-      assert.deepEqual(await query(name, nowMs + 3000), [`${name} a ü=1 3`, `${name} b ü=1 30`]);
+      const total = protocol === "otlp-delta" ? "sum_over_time" : "max_over_time";
+      assert.deepEqual(await query(`${total}(${name}[1m])`, nowMs + 3000), ["a ü=1 3", "b ü=1 30"]);
       if (protocol !== "1.0" && protocol !== "2.0") continue;
       const { body } = await ask(`/prometheus/api/v1/query_exemplars?query=${name}`);
       assert.deepEqual(body.match(/"team":"\w+"/g)?.sort(), ['"team":"a"', '"team":"b"']);

@@ -94,10 +94,10 @@ test("a first export counts, also when it is retried, and a restart of Muninn is
   assert.deepEqual(await values("resets(m[1h]) + resets(native[1h])"), [0]);
 });
 
-test("a summary's first export counts, after a long interval too [slow]", async (t) => {
+test("a summary's first export counts, after an interval of four minutes too [slow]", async (t) => {
   const { post, values } = await setUp(t);
   const point = {
-    ...at(Date.now() - 10 * MINUTE_MS),
+    ...at(Date.now() - 4 * MINUTE_MS),
     count: 50,
     sum: 5,
     quantileValues: [{ value: 3 }],
@@ -200,7 +200,8 @@ for (const quietMinutes of [2, 4, 23, 200]) {
         for (const laterMs of [0, 20_000, 0.9 * minutes * MINUTE_MS]) {
           const hasBoth =
             round === 2 && minutes * MINUTE_MS - laterMs > (quietMinutes + 0.5) * MINUTE_MS;
-          for (const query of totalsOf("increase", `${minutes}m`))
+          // Two deltas that follow each other are no longer lone, and `increase` extrapolates them.
+          for (const query of totalsOf(hasBoth ? "sum_over_time" : "increase", `${minutes}m`))
             await assertAbout(query, hasBoth ? 2 : 1, laterMs);
         }
       }
@@ -226,7 +227,7 @@ test("a lone delta counts after a short pause of a sender that exports every 5 s
 });
 
 test("irate of the first delta, and of one after a pause, is its rate since its start [slow]", async (t) => {
-  const { process, wait, values, assertAbout } = await setUp(t, 40);
+  const { process, wait, assertAbout } = await setUp(t, 40);
   const { record, send } = process({}, { isDelta: true });
   for (const [quietMinutes, seconds] of [
     [0, 60],
@@ -241,7 +242,6 @@ test("irate of the first delta, and of one after a pause, is its rate since its 
     await send(2);
     for (const query of totalsOf("irate", "5m")) await assertAbout(query, 2, 20_000);
   }
-  assert.deepEqual(await values("resets(m[1h]) + resets(native[1h])"), [0]);
   for (const query of totalsOf("increase", "1h")) await assertAbout(query, 380);
 });
 
@@ -274,20 +274,18 @@ for (const phasesMs of [
           await assertAbout(query, perSecond, 500);
       }
     }
-    assert.deepEqual(await values("m", 500), [8 * 60 * perSecond]);
-    assert.deepEqual(await values("resets(m[1h]) + resets(native[1h])", 500), [0]);
+    assert.deepEqual(await values("sum_over_time(m[1h])", 500), [8 * 60 * perSecond]);
   });
 }
 
-test("irate has no spike from a late delta, from deltas of one time, or from one start for all [slow]", async (t) => {
+test("irate has no spike from a late delta, or from deltas of one time [slow]", async (t) => {
   const { post, wait, values, assertAbout } = await setUp(t);
-  const firstMs = Date.now();
-  const delta = (name: string, startMs = Date.now() - MINUTE_MS): object =>
-    sum(DELTA, { ...at(startMs), asInt: 120 }, name);
+  const delta = (name: string): object =>
+    sum(DELTA, { ...at(Date.now() - MINUTE_MS), asInt: 120 }, name);
   let held: object[] = [];
   for (let minute = 0; minute < 6; minute++) {
     wait(MINUTE_MS);
-    const exported = [delta("twice"), delta("twice"), delta("fixed", firstMs)];
+    const exported = [delta("twice"), delta("twice")];
     if (minute === 4) held = [delta("late")];
     else exported.push(delta("late"));
     assert.equal(await post(resourceMetrics({}, exported)), "200");
@@ -295,26 +293,22 @@ test("irate has no spike from a late delta, from deltas of one time, or from one
   assert.equal(await post(resourceMetrics({}, held)), "200");
   await assertAbout("irate(late[5m])", 2, 500);
   await assertAbout("irate(twice[5m])", 4, 500);
-  await assertAbout("irate(fixed[5m])", 2, 500);
-  assert.deepEqual(await values("late + twice + fixed", 500), [4 * 720]);
-  assert.deepEqual(await values("count_over_time(twice[5m]) + count_over_time(fixed[5m])"), [10]);
+  assert.deepEqual(await values("sum_over_time(late[1h]) + sum_over_time(twice[1h])"), [3 * 720]);
 });
 
-test("irate takes a first delta without a start as that of a minute [slow]", async (t) => {
-  const { post, assertAbout } = await setUp(t);
-  assert.equal(await post(resourceMetrics({}, [sum(DELTA, { ...at(0), asInt: 120 })])), "200");
-  await assertAbout("irate(m[5m])", 2);
-});
-
-test("deltas of every export get no repeats, also if they start late [slow]", async (t) => {
-  const { post, wait, values, assertAbout } = await setUp(t);
-  for (const seconds of [10, 10, 50, 5, 55, 20, 1, 40]) {
+test("deltas without a start, or with one start for all, give their rate [slow]", async (t) => {
+  const { post, wait, assertAbout } = await setUp(t);
+  const firstMs = Date.now();
+  for (let minute = 0; minute < 8; minute++) {
     wait(MINUTE_MS);
-    const point = { ...at(Date.now() - seconds * 1000), asInt: 60 };
-    assert.equal(await post(resourceMetrics({}, [sum(DELTA, point)])), "200");
+    const both = [0, firstMs].map((ms) =>
+      sum(DELTA, { ...at(ms), asInt: 120 }, ms ? "fixed" : "none"),
+    );
+    assert.equal(await post(resourceMetrics({}, both)), "200");
   }
-  assert.deepEqual(await values("count_over_time(m[5m])"), [5]);
-  await assertAbout("rate(m[5m])", 1);
+  for (const name of ["fixed", "none"]) {
+    for (const call of ["rate", "irate"]) await assertAbout(`${call}(${name}[5m])`, 2, 500);
+  }
 });
 
 test("a lone delta counts once if it starts at the previous point [slow]", async (t) => {
@@ -357,10 +351,11 @@ for (const aggregationTemporality of [DELTA, CUMULATIVE]) {
       ];
       assert.equal(await post(resourceMetrics({}, metrics)), "200");
     }
-    assert.deepEqual(await values("classic_count"), [8]);
-    assert.deepEqual(await values("sort(classic_bucket)"), [7, 8]);
-    assert.deepEqual(await values("histogram_count(native)"), [8]);
-    assert.deepEqual(await values("resets(native[1h])"), [0]);
+    const total = isDelta ? "sum_over_time" : "last_over_time";
+    assert.deepEqual(await values(`${total}(classic_count[5m])`), [8]);
+    assert.deepEqual(await values(`sort(${total}(classic_bucket[5m]))`), [7, 8]);
+    assert.deepEqual(await values(`histogram_count(${total}(native[5m]))`), [8]);
+    if (!isDelta) assert.deepEqual(await values("resets(native[1h])"), [0]);
   });
 }
 
@@ -376,15 +371,12 @@ test("a backlog of deltas adds up behind newer samples, across a restart [slow]"
     assert.equal(await post(resourceMetrics({}, [sum(DELTA, { ...at(0), asInt: 1 })])), "200");
     if (minute !== 2) continue;
     await restart();
-    assert.match(
-      await post(resourceMetrics({}, [sum(DELTA, { ...at(0), asInt: 1 })])),
-      /no longer known/,
-    );
+    assert.equal(await post(resourceMetrics({}, [sum(DELTA, { ...at(0), asInt: 1 })])), "200");
   }
   await assertAbout("increase(m[1h])", 6);
 });
 
-test("the repeats before deltas do not count against the rate limit [slow]", async (t) => {
+test("the start samples of deltas do not count against the rate limit [slow]", async (t) => {
   const { post, values } = await setUp(t);
   const explicitBounds = Array.from({ length: 15 }, (_, bound) => bound);
   const dataPoints = Array.from({ length: 600 }, (_, id) => ({

@@ -9,11 +9,14 @@ import {
   AggregationType,
   MeterProvider,
   MetricReader,
+  type ResourceMetrics,
 } from "@opentelemetry/sdk-metrics";
 import { encodeOtlp, nanos } from "../../e2e/harness/otlp.ts";
+import { defaultConfig } from "../../src/config/defaults.ts";
+import type { Limits } from "../../src/model/limits.ts";
 import { MemoryFileSystem } from "../testkit/memory-file-system.ts";
 import { TestClock } from "../testkit/test-clock.ts";
-import { during, newApp, portOf } from "./app-fixture.ts";
+import { type AppFixture, during, newApp, portOf } from "./app-fixture.ts";
 
 export const MINUTE_MS = 60_000;
 const TENANT = { "x-scope-orgid": "t" };
@@ -23,11 +26,56 @@ class ManualReader extends MetricReader {
   protected async onShutdown(): Promise<void> {}
 }
 
+/** Instruments named "native" are exponential histograms. */
+export function sdkProcess(resource: Record<string, string | number>, isDelta: boolean) {
+  const reader = new ManualReader({
+    aggregationTemporalitySelector: () =>
+      isDelta ? AggregationTemporality.DELTA : AggregationTemporality.CUMULATIVE,
+  });
+  const provider = new MeterProvider({
+    resource: defaultResource().merge(resourceFromAttributes(resource)),
+    readers: [reader],
+    views: [
+      {
+        instrumentName: "native",
+        aggregation: { type: AggregationType.EXPONENTIAL_HISTOGRAM },
+      },
+    ],
+  });
+  const meter = provider.getMeter("app");
+  const counter = meter.createCounter("m");
+  const histograms = ["classic", "native"].map((name) => meter.createHistogram(name));
+  return {
+    provider,
+    record: (count: number): void => {
+      counter.add(count);
+      for (const one of histograms) for (let at = 0; at < count; at++) one.record(7);
+    },
+    collect: async () => (await reader.collect()).resourceMetrics,
+  };
+}
+
+export async function exportTo(
+  { server }: AppFixture,
+  collected: ResourceMetrics,
+  headers: Record<string, string>,
+  isJson = false,
+): Promise<void> {
+  const url = `http://127.0.0.1:${portOf(server)}/otlp/v1/metrics`;
+  const exporter = new (isJson ? JsonExporter : ProtobufExporter)({ url, headers });
+  assert.deepEqual(await new Promise((done) => exporter.export(collected, done)), { code: 0 });
+  await exporter.shutdown();
+}
+
 /** The senders' clock starts `agoMinutes` before Muninn's. */
-export async function setUp(t: TestContext, agoMinutes = 25) {
+export async function setUp(t: TestContext, agoMinutes = 25, changes: Partial<Limits> = {}) {
   const [clock, disk] = [new TestClock(), new MemoryFileSystem()];
   const start = async () => {
-    const fixture = newApp({ disk, machine: { clock } });
+    const fixture = newApp({
+      disk,
+      machine: { clock },
+      config: { limits: { ...defaultConfig().limits, ...changes } },
+    });
     await during(clock, fixture.app.start());
     return fixture;
   };
@@ -70,40 +118,15 @@ export async function setUp(t: TestContext, agoMinutes = 25) {
       const { statusCode, body } = await during(clock, response);
       return `${statusCode} ${body}`.trim();
     },
-    /** Instruments named "native" are exponential histograms. */
     process: (resource = {}, { isDelta = false, isJson = false } = {}) => {
-      const reader = new ManualReader({
-        aggregationTemporalitySelector: () =>
-          isDelta ? AggregationTemporality.DELTA : AggregationTemporality.CUMULATIVE,
-      });
-      const provider = new MeterProvider({
-        resource: defaultResource().merge(resourceFromAttributes(resource)),
-        readers: [reader],
-        views: [
-          {
-            instrumentName: "native",
-            aggregation: { type: AggregationType.EXPONENTIAL_HISTOGRAM },
-          },
-        ],
-      });
-      const meter = provider.getMeter("app");
-      const counter = meter.createCounter("m");
-      const histograms = ["classic", "native"].map((name) => meter.createHistogram(name));
+      const { provider, record, collect } = sdkProcess(resource, isDelta);
       return {
         provider,
-        record: (count: number): void => {
-          counter.add(count);
-          for (const one of histograms) for (let at = 0; at < count; at++) one.record(7);
-        },
+        record,
         send: async (attempts = 1): Promise<void> => {
-          const url = `http://127.0.0.1:${portOf(running.server)}/otlp/v1/metrics`;
-          const exporter = new (isJson ? JsonExporter : ProtobufExporter)({ url, headers: TENANT });
-          const collected = (await reader.collect()).resourceMetrics;
-          for (let attempt = 0; attempt < attempts; attempt++) {
-            const sent = new Promise((done) => exporter.export(collected, done));
-            assert.deepEqual(await during(clock, sent), { code: 0 });
-          }
-          await exporter.shutdown();
+          const collected = await collect();
+          for (let attempt = 0; attempt < attempts; attempt++)
+            await during(clock, exportTo(running, collected, TENANT, isJson));
         },
       };
     },

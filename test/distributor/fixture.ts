@@ -1,5 +1,6 @@
 import type { FastifyInstance } from "fastify";
 import { Registry } from "prom-client";
+import { OpError } from "../../src/base/errors.ts";
 import { SeededRandom } from "../../src/base/random.ts";
 import { defaultConfig } from "../../src/config/defaults.ts";
 import { Distributor, type DistributorDependencies } from "../../src/distributor/distributor.ts";
@@ -48,7 +49,8 @@ export function serveOtlp(
     distributor,
     limits: dependencies.limits,
     pause,
-    converter: { convert: () => Promise.reject(new Error("the fixture converts no deltas")) },
+    clock: dependencies.clock,
+    lastSamples: () => Promise.reject(new OpError("unavailable", "the fixture reads nothing")),
     forward: async () => undefined,
   });
   registerOtlpRoutes(app, options, distributor, handler);

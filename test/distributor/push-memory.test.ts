@@ -67,7 +67,7 @@ test("a body that would outgrow the memory is refused for good, and nothing of i
     ["OTLP, padding", 20e6, memory],
     ["OTLP, JSON padding", 20e6, memory],
     ["OTLP, one resource for all points", 20_000, memory],
-    ["OTLP, exemplars of deltas", 1e6, memory],
+    ["OTLP, deltas", 1e6, memory],
     ["OTLP, resources", 1e6, memory],
     ["OTLP, empty attributes", 2e6, /^400 .*more than 16384 attributes/s],
     ["OTLP, JSON nesting", 1e6, /^400 .*nested/s],

@@ -121,7 +121,7 @@ export class IntakeV2Target implements FuzzTarget {
         assert.ok(text.includes(`(err-mimir-${problem.code})`) && text.length < 1024, text);
         this.messageIds.add(problem.code);
       }
-      assert.ok(rows.startAgesMs?.every((ageMs) => ageMs <= 3_600_000) ?? true);
+      assert.ok(rows.startAgesMs?.every((ageMs) => ageMs <= 300_000) ?? true);
       const kept = histogramsOf(rows);
       for (const one of kept ?? [])
         assert.ok(isValid(one) && (one.isStale === true || one.schema <= 8), JSON.stringify(one));

@@ -49,7 +49,8 @@ export class OtlpTarget implements FuzzTarget {
     for (const series of decodeWriteRequest(translation.body).timeseries) {
       const { labels, histograms = [] } = series;
       const name = Buffer.from(labels[0]?.value ?? []).toString();
-      if (name !== "target_info") samples += series.samples.length + histograms.length;
+      const isStarts = labels.some(({ value }) => Buffer.from(value).includes("-starts"));
+      if (name !== "target_info" && !isStarts) samples += series.samples.length + histograms.length;
       for (const bytes of histograms) {
         const { positiveSpans, positiveBuckets } = decodeHistogram(bytes).histogram;
         assert.equal(

@@ -170,7 +170,7 @@ test("what is wrong with a frame is said, with its place", () => {
     [good.subarray(0, 23), /^23 bytes are too few/, 0],
     [changed(0, 0), /does not begin with "MNPF"/, 0],
     [changed(4, 3), /^version 3 is unknown, only 1 and 2 are/, 4],
-    [changed(7, 2), /^unknown flags 512/, 6],
+    [changed(7, 4), /^unknown flags 1024/, 6],
     [changed(6, 16), /do not fit/, 8],
     [changed(6, 8), /^a joined frame has up to 8192 series of one float each/, 6],
     [changed(6, 1), /^one sample each, but 2 series and 3 samples/, 8],

@@ -23,7 +23,6 @@ import { META_BYTES_MAX as UPLOAD_META_BYTES_MAX } from "../../src/compactor/upl
 import { placedOptions } from "../../src/config/schema.ts";
 import { EXEMPLAR_LABELS_LENGTH_MAX } from "../../src/distributor/exemplars-metadata/validation.ts";
 import { CLUSTERS_MAX } from "../../src/distributor/ha-tracker/options.ts";
-import { HELD_BYTES_MAX } from "../../src/distributor/otlp/deltas/request-deltas.ts";
 import { FORM_SHARE, PUSH_SHARE, RETRIES_MINUTES_MAX } from "../../src/distributor/push-memory.ts";
 import { ARRIVING_SHARE } from "../../src/http/arriving-requests.ts";
 import { EXTRA_LABEL_BYTES_MAX, EXTRA_LABELS_MAX } from "../../src/http/extra-labels.ts";
@@ -54,6 +53,7 @@ import { PARTS_MAX, VALUE_DEPTH_MAX } from "../../src/wire/otlp/attributes.ts";
 import { DEPTH_MAX as JSON_DEPTH_MAX } from "../../src/wire/otlp/json.ts";
 import { ITEM_BYTES_MAX } from "../../src/wire/otlp/request.ts";
 import { READ_QUERIES_MAX } from "../../src/wire/remote-read.ts";
+import { CLAIMS_PER_POINT_MAX } from "../../src/write/claims.ts";
 
 type Row = readonly [input: string, limit: string, setting: string, beyond: string];
 
@@ -123,12 +123,10 @@ const WRITES: readonly Row[] = [
     count(PARTS_MAX),
     "400",
   ),
-  fixed("OTLP deltas of a request, in memory", size(HELD_BYTES_MAX), "413"),
-  configured(
-    "Totals of OTLP deltas",
-    "distributor.otlp_delta_state_size",
-    "The least recently used are forgotten",
-    "$; unless set, at most 1/16 of the memory",
+  fixed(
+    "Timestamps that an OTLP point tries, where other points of its series have taken them",
+    count(CLAIMS_PER_POINT_MAX),
+    "The point is rejected",
   ),
   fixed("OTLP resource, scope or data point", size(ITEM_BYTES_MAX), "Its points are rejected"),
   fixed("Nesting of an OTLP attribute", count(VALUE_DEPTH_MAX), "400"),

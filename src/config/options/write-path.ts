@@ -18,7 +18,8 @@ export const distributorOptions = {
     yaml: "distributor.otlp_delta_state_size",
     default: "128MiB",
     min: 2 ** 20,
-    doc: "Memory for the totals of OTLP delta streams, across all tenants. Beyond it the least recently used are forgotten, with the effect of a restart ([OpenTelemetry](../send/opentelemetry.md#deltas)).",
+    noEffect: "deltas are stored as they are sent, so the distributor keeps no totals",
+    doc: "Memory for the totals of OTLP delta streams.",
   }),
   remoteTimeoutMs: duration({
     yaml: "distributor.remote_timeout",

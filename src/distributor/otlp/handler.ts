@@ -1,4 +1,5 @@
 /** Stores an OTLP request that a client or another distributor has sent. */
+import type { Clock } from "../../base/clock.ts";
 import { OpError } from "../../base/errors.ts";
 import type { LimitsSource } from "../../model/limits.ts";
 import type { ExportResult, ForwardedExport } from "../../rpc/calls/otlp.ts";
@@ -8,17 +9,19 @@ import type { Allowance } from "../push-memory.ts";
 import type { PushOutcome } from "../push-outcome.ts";
 import { errorOf } from "../routes.ts";
 import { expectedBytes } from "./decompress.ts";
-import type { Converted, ConverterDependencies, DeltaConverter } from "./deltas/converter.ts";
+import type { FormerSeries } from "./former-series.ts";
 import { lossOf } from "./loss.ts";
 import type { NewCounters } from "./new-counters.ts";
-import type { OtlpBody, OtlpOptions, OtlpReceiver } from "./receiver.ts";
+import type { OtlpBody, OtlpOptions, OtlpReceiver, Rules } from "./receiver.ts";
+import type { StoredSamplesDependencies } from "./stored-samples.ts";
+import type { List, Translation } from "./translate.ts";
 
 export interface OtlpDependencies {
   readonly distributor: Distributor;
   readonly limits: LimitsSource;
-  readonly converter: Pick<DeltaConverter, "convert">;
-  readonly lastSamples?: ConverterDependencies["lastSamples"];
-  /** Resolves to undefined if this distributor adds up the tenant's deltas. */
+  readonly clock: Clock;
+  readonly lastSamples: StoredSamplesDependencies["lastSamples"];
+  /** Passes the request to a distributor of release 0.5.0. Resolves to undefined if none runs. */
   readonly forward: (request: ForwardedExport) => Promise<ExportResult | undefined>;
   /** Lets the event loop turn. */
   readonly pause: () => Promise<void>;
@@ -33,8 +36,15 @@ export interface PartialLoss {
 
 interface Context {
   readonly admission: Admission;
-  /** It comes from another distributor, and goes no further. */
+  /** It comes from another distributor, which gets the result as JSON. */
   readonly isForwarded?: boolean;
+}
+
+/** They are loaded at the first request. */
+interface Stages {
+  readonly receiver: OtlpReceiver;
+  readonly newCounters: NewCounters;
+  readonly formerSeries: FormerSeries;
 }
 
 /** Of a decompressed body's size: the allowance that it usually needs. */
@@ -47,86 +57,101 @@ const TRANSLATION_COPIES = 4;
 export class OtlpHandler {
   readonly #options: OtlpOptions;
   readonly #deps: OtlpDependencies;
-  #receiver: OtlpReceiver | undefined;
-  #newCounters: NewCounters | undefined;
+  #stages: Promise<Stages> | undefined;
+  /** Release 0.5.0 may have stored points until then. */
+  #formerMs: number;
 
   constructor(options: OtlpOptions, deps: OtlpDependencies) {
     this.#options = options;
     this.#deps = deps;
+    this.#formerMs = deps.clock.monotonicMs();
   }
 
   /** Throws if nothing is stored. */
   async store(body: OtlpBody, context: Context): Promise<PartialLoss | undefined> {
-    const { distributor, lastSamples, pause } = this.#deps;
-    if (this.#receiver === undefined) {
-      const [code, counters] = await Promise.all([
-        import("./receiver.ts"),
-        import("./new-counters.ts"),
-      ]);
-      this.#receiver ??= new code.OtlpReceiver(this.#options, pause);
-      this.#newCounters ??= lastSamples && new counters.NewCounters({ distributor, lastSamples });
+    const { distributor, forward, clock } = this.#deps;
+    // Release 0.5.0 would not set the extra labels.
+    const forwarded = body.extraLabels === undefined ? await forward(body) : undefined;
+    if (forwarded !== undefined) {
+      this.#formerMs = clock.monotonicMs();
+      return forwarded.loss && partialLoss(forwarded.loss);
     }
-    const receiver = this.#receiver;
+    const stages = await (this.#stages ??= this.#load());
     const { memory } = distributor;
     const firstBytes = Math.max(
       EXPANSION[body.encoding] * expectedBytes(body.bytes, body.compression),
       Math.min(FIRST_BYTES, memory.quickBytesMax),
     );
     return await memory.run(body.tenant, firstBytes, (allowance) =>
-      this.#store(receiver, body, context, allowance),
+      this.#store(stages, body, context, allowance),
     );
   }
 
-  /** It never waits for memory: a request that waits for its delta streams holds some. */
+  async #load(): Promise<Stages> {
+    const [{ OtlpReceiver }, { NewCounters }, { FormerSeries }] = await Promise.all([
+      import("./receiver.ts"),
+      import("./new-counters.ts"),
+      import("./former-series.ts"),
+    ]);
+    const { pause, clock } = this.#deps;
+    return {
+      receiver: new OtlpReceiver(this.#options, pause),
+      newCounters: new NewCounters(this.#deps),
+      formerSeries: new FormerSeries(this.#deps, () => clock.monotonicMs() - this.#formerMs),
+    };
+  }
+
+  /** Translates the request again where stored samples decide about its zeros, which is rare. */
+  async #translate(
+    { receiver, newCounters, formerSeries }: Stages,
+    body: OtlpBody,
+    allowance: Allowance,
+  ): Promise<Translation> {
+    const { distributor, limits, noteGarbage } = this.#deps;
+    const { tenant } = body;
+    const rules = {
+      limits: limits.forTenant(tenant),
+      validTimes: distributor.validTimesOf(tenant),
+    };
+    const translate = async (more: Partial<Rules>): Promise<Translation> => {
+      const translation = await receiver.translate(body, allowance.bytes, { ...rules, ...more });
+      noteGarbage?.(translation.body.buffer.byteLength);
+      return translation;
+    };
+    const list: List = async (lists) => (await translate({ lists })).listed;
+    const first = await translate({});
+    const zerosMs = await newCounters.zerosMs(body, first.exports, list);
+    const former = await formerSeries.ends(body, first.exports, list);
+    for (const point of former?.continued ?? []) zerosMs.set(point, 0);
+    const translation = zerosMs.size === 0 ? first : await translate({ zerosMs });
+    if (!former?.markers.length) return translation;
+    return { ...translation, body: Buffer.concat([translation.body, former.markers]) };
+  }
+
   async #store(
-    receiver: OtlpReceiver,
+    stages: Stages,
     body: OtlpBody,
     { admission, isForwarded = false }: Context,
     allowance: Allowance,
   ): Promise<PartialLoss | undefined> {
-    const { distributor, limits, converter, forward, noteGarbage } = this.#deps;
+    const { distributor } = this.#deps;
     const { tenant, bytes, extraLabels } = body;
-    const translation = await receiver.translate(body, allowance.bytes, {
-      limits: limits.forTenant(tenant),
-      validTimes: distributor.validTimesOf(tenant),
+    const translation = await this.#translate(stages, body, allowance);
+    const series = translation.body;
+    if (series.length <= distributor.memory.quickBytesMax / TRANSLATION_COPIES)
+      allowance.keep(TRANSLATION_COPIES * series.length);
+    admission.resize(bytes.length + series.length);
+    const pushed = await distributor.push(tenant, series, {
+      admission,
+      memoryBytes: allowance.bytes - series.length,
+      extraLabels,
+      hasOtlpParts: true,
+      format: "1.0-uncompressed",
     });
-    const { deltas } = translation;
-    const isSmall =
-      translation.body.length <= distributor.memory.quickBytesMax / TRANSLATION_COPIES;
-    if (isSmall && deltas === undefined)
-      allowance.keep(TRANSLATION_COPIES * translation.body.length);
-    noteGarbage?.(translation.body.buffer.byteLength);
-    const push = async (all: Buffer, freeSamples = 0, summedBytes = 0): Promise<PushOutcome> => {
-      admission.resize(bytes.length + all.length);
-      const memoryBytes = allowance.bytes - all.length - (deltas?.heldBytes ?? 0);
-      const context = {
-        admission,
-        freeSamples,
-        memoryBytes,
-        extraLabels,
-        summedBytes,
-        format: "1.0-uncompressed",
-      } as const;
-      const outcome = await distributor.push(tenant, all, context);
-      return isForwarded ? withExamples(outcome) : outcome;
-    };
-    const forwarded = deltas && !isForwarded ? await forward(body) : undefined;
-    if (forwarded !== undefined) return forwarded.loss && partialLoss(forwarded.loss);
-    const series = (await this.#newCounters?.withStarts(body, translation)) ?? translation.body;
-    const { outcome, omission, hasStoredBefore }: Converted = deltas
-      ? await converter.convert(body, deltas, (totals, repeatedSamples) =>
-          push(Buffer.concat([totals, series]), repeatedSamples, totals.length),
-        )
-      : { outcome: await push(series) };
+    const outcome = isForwarded ? withExamples(pushed) : pushed;
     if (outcome.counts === undefined || outcome.status > 400) throw errorOf(outcome);
-    this.#newCounters?.remember(body, translation);
-    const omissions = [...translation.omissions, ...(omission ? [omission] : [])];
-    const loss = lossOf(
-      { ...translation, omissions },
-      outcome,
-      distributor.countsOf(tenant),
-      hasStoredBefore,
-    );
+    stages.newCounters.remember(body, translation.exports);
+    const loss = lossOf(translation, outcome, distributor.countsOf(tenant));
     if (loss?.isTotal === true) throw loss.error;
     return loss;
   }

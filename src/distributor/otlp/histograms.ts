@@ -6,7 +6,7 @@ import type { ProtoWriter } from "../../wire/otlp/proto-writer.ts";
 
 const SCHEMA_MIN = -4;
 const SCHEMA_MAX = 8;
-/** Prometheus gives this to every exponential histogram. */
+/** A histogram without a threshold gets this one, as in Prometheus. */
 const ZERO_THRESHOLD = 1e-128;
 /** Up to this many empty buckets cost less than a new span. */
 const GAP_FILLED_MAX = 2;
@@ -32,7 +32,9 @@ export function explicitProblem({ distribution, isStale }: DataPoint): string | 
 
 /** Why a point cannot be a native histogram, if so. */
 export function nativeProblem({ distribution }: DataPoint): string | undefined {
-  const { scale, count, positive, negative } = distribution;
+  const { scale, count, positive, negative, zeroThreshold } = distribution;
+  if (!(zeroThreshold >= 0 && zeroThreshold < Infinity))
+    return `its zero threshold is ${zeroThreshold}, and must be finite and not negative`;
   if (scale < SCHEMA_MIN) return `its scale is ${scale}, and the lowest supported is ${SCHEMA_MIN}`;
   for (const { offset } of [positive, negative]) {
     if (Math.abs(offset) / mergedBuckets(scale) > INDEX_MAX)
@@ -42,22 +44,16 @@ export function nativeProblem({ distribution }: DataPoint): string | undefined {
   return most > Number.MAX_SAFE_INTEGER ? "its counts exceed 2^53" : undefined;
 }
 
-export function inBuckets({ zeroCount, positive, negative }: DataPoint["distribution"]): number {
+function inBuckets({ zeroCount, positive, negative }: DataPoint["distribution"]): number {
   let total = zeroCount;
   for (const one of positive.counts) total += one;
   for (const one of negative.counts) total += one;
   return total;
 }
 
-/** An SDK may export between updating the count and the bucket. Only a float histogram may have a count that differs from its buckets, or fractions. */
+/** An SDK may export between updating the count and the bucket. Only a float histogram may have a count that differs from its buckets. */
 function needsFloats({ distribution, isStale }: DataPoint): boolean {
-  if (isStale) return false;
-  const { count, zeroCount, positive, negative } = distribution;
-  const isWhole =
-    Number.isInteger(zeroCount) &&
-    positive.counts.every(Number.isInteger) &&
-    negative.counts.every(Number.isInteger);
-  return !isWhole || inBuckets(distribution) !== count;
+  return !isStale && inBuckets(distribution) !== distribution.count;
 }
 
 /** `field` is that of the integer. The float's is the next. */
@@ -72,22 +68,22 @@ function mergedBuckets(scale: number): number {
   return 2 ** Math.min(Math.max(scale - SCHEMA_MAX, 0), 32);
 }
 
-export function writeExponential(out: ProtoWriter, point: DataPoint, isDelta: boolean): void {
-  const { scale, zeroCount, positive, negative } = point.distribution;
+export function writeExponential(out: ProtoWriter, point: DataPoint, isGauge: boolean): void {
+  const { scale, zeroCount, zeroThreshold, positive, negative } = point.distribution;
   const isFloat = needsFloats(point);
   writeTotals(out, point, Math.min(scale, SCHEMA_MAX), isFloat);
   out.byte((5 << 3) | FIXED64);
-  out.double(ZERO_THRESHOLD);
+  out.double(zeroThreshold || ZERO_THRESHOLD);
   writeCount(out, ZERO_COUNT, point.isStale ? 0 : zeroCount, isFloat);
   if (!point.isStale) {
     // OTLP's bucket i has the lower bound base^i; Prometheus' has that upper bound.
     writeBuckets(out, NEGATIVE_SPANS, negative, mergedBuckets(scale), 1, isFloat);
     writeBuckets(out, POSITIVE_SPANS, positive, mergedBuckets(scale), 1, isFloat);
   }
-  writeHintAndTime(out, point, isDelta);
+  writeHintAndTime(out, point, isGauge);
 }
 
-export function writeCustomBuckets(out: ProtoWriter, point: DataPoint, isDelta: boolean): void {
+export function writeCustomBuckets(out: ProtoWriter, point: DataPoint, isGauge: boolean): void {
   const { count, positive, bounds } = point.distribution;
   const finite = bounds.at(-1) === Infinity ? bounds.slice(0, -1) : bounds;
   const counts = positive.counts.length === 0 ? [count] : positive.counts;
@@ -95,7 +91,7 @@ export function writeCustomBuckets(out: ProtoWriter, point: DataPoint, isDelta: 
   writeTotals(out, point, CUSTOM_BUCKETS_SCHEMA, isFloat);
   writeCount(out, ZERO_COUNT, 0, isFloat);
   if (!point.isStale) writeBuckets(out, POSITIVE_SPANS, { offset: 0, counts }, 1, 0, isFloat);
-  writeHintAndTime(out, point, isDelta);
+  writeHintAndTime(out, point, isGauge);
   if (finite.length === 0) return;
   const opened = out.open(16);
   for (const bound of finite) out.double(bound);
@@ -111,8 +107,8 @@ function writeTotals(out: ProtoWriter, point: DataPoint, schema: number, isFloat
   out.sint64(schema);
 }
 
-function writeHintAndTime(out: ProtoWriter, point: DataPoint, isDelta: boolean): void {
-  if (isDelta) {
+function writeHintAndTime(out: ProtoWriter, point: DataPoint, isGauge: boolean): void {
+  if (isGauge) {
     out.byte((14 << 3) | VARINT);
     out.byte(RESET_HINT.gauge);
   }

@@ -5,16 +5,28 @@ import { compareText } from "../../base/text-order.ts";
 export interface DerivedInstance {
   /** Empty if the resource says nothing about itself. */
   readonly name: string;
-  /** Other processes of an SDK may send the same resource. */
-  readonly isShared: boolean;
+  /** Release 0.5.0 gave the resource this name (former-series.ts). */
+  readonly formerName: () => string;
+  readonly isRenamed: boolean;
+  /** No other process sends this resource. */
+  readonly namesProcess: boolean;
+  readonly isFromSdk: boolean;
 }
 
-const HASH_LENGTH = 10;
+type Attributes = readonly (readonly [key: string, value: string])[];
 
-/** Resources that differ get different names, unless they differ only in attributes that are `promoted` to labels. */
+const HASH_LENGTH = 10;
+/** Pods and hosts of one name may run in several of these. */
+const SURROUNDINGS = /^(k8s\.cluster\.name|deployment\.environment(\.name)?)$/;
+/** These describe a pod, container or process. A volume is a part of its pod that has metrics of its own. */
+const DESCRIBES =
+  /^(k8s\.(?!volume\.)|(cloud|container|deployment|faas|host|os|process|service)\.)/;
+
+/** Attributes that are `promoted` to labels keep resources apart by themselves. `isReplicaKey` finds those that name an HA replica. */
 export function deriveInstance(
   attributes: ReadonlyMap<string, string>,
   promoted: readonly string[],
+  isReplicaKey: (key: string) => boolean,
 ): DerivedInstance {
   const rest = new Map([...attributes].filter(([key]) => !key.startsWith("telemetry.")));
   const take = (...keys: string[]): string => {
@@ -24,18 +36,33 @@ export function deriveInstance(
   };
   const pod = take("k8s.pod.name", "k8s.pod.uid");
   // The first form is the one that the semantic conventions give a container in Kubernetes.
-  const place = pod
+  const container = pod
     ? joined(".", take("k8s.namespace.name"), pod, take("k8s.container.name"))
-    : take("container.id", "faas.instance") ||
-      joined("/", take("host.name", "host.id"), take("container.name"));
+    : take("container.id", "faas.instance");
+  const place = container || joined("/", take("host.name", "host.id"), take("container.name"));
   const pid = take("process.pid");
   for (const key of promoted) rest.delete(key);
-  const others = JSON.stringify([...rest].sort(([a], [b]) => compareText(a, b)));
-  const suffix = rest.size === 0 ? "" : `#${hash("sha256", others).slice(0, HASH_LENGTH)}`;
+  const namesProcess = place !== "" && pid !== "";
+  const isNamed = namesProcess || container !== "" || attributes.has("container.name");
+  const isFromSdk = attributes.has("telemetry.sdk.name");
+  // An SDK has one resource, but a Collector's receiver may have one for each table of a pod's database.
+  const identifies = (key: string): boolean =>
+    !isNamed || SURROUNDINGS.test(key) || (!isFromSdk && !DESCRIBES.test(key));
+  const identifying = [...rest].filter(([key]) => identifies(key) && !isReplicaKey(key));
+  const shown = joined(":", place, pid);
   return {
-    name: joined(":", place, pid) + suffix,
-    isShared: attributes.has("telemetry.sdk.name") && (place === "" || pid === ""),
+    name: shown + suffixOf(identifying),
+    formerName: () => shown + suffixOf([...rest]),
+    isRenamed: identifying.length < rest.size,
+    namesProcess,
+    isFromSdk,
   };
+}
+
+function suffixOf(attributes: Attributes): string {
+  if (attributes.length === 0) return "";
+  const text = JSON.stringify(attributes.toSorted(([a], [b]) => compareText(a, b)));
+  return `#${hash("sha256", text).slice(0, HASH_LENGTH)}`;
 }
 
 function joined(separator: string, ...parts: string[]): string {

@@ -6,13 +6,15 @@
 
 import { copyShort, viewOf } from "../../base/data-view.ts";
 import { compareText } from "../../base/text-order.ts";
-import type { OtlpLimits } from "../../model/limits.ts";
+import { OTLP_LABEL } from "../../model/hidden-labels.ts";
+import type { Limits, OtlpLimits } from "../../model/limits.ts";
+import { PAIR_LABELS } from "../../model/replica-labels.ts";
 import { type Attribute, valueOf } from "../../wire/otlp/attributes.ts";
 import type { ProtoReader, Span } from "../../wire/otlp/proto-reader.ts";
 import { type ProtoWriter, varintSize } from "../../wire/otlp/proto-writer.ts";
 import type { Scope } from "../../wire/otlp/request.ts";
-import { deriveInstance } from "./instance.ts";
-import { labelName, type NameRules } from "./names.ts";
+import { type DerivedInstance, deriveInstance } from "./instance.ts";
+import { labelName, type NameRules, nameRules } from "./names.ts";
 
 const [SERVICE_NAMESPACE, SERVICE_NAME, SERVICE_INSTANCE] = [
   "service.namespace",
@@ -23,7 +25,9 @@ const IDENTIFYING: readonly string[] = [SERVICE_NAMESPACE, SERVICE_NAME, SERVICE
 const SEPARATOR = Buffer.from(";");
 const UTF8 = new TextDecoder();
 const SLASH = Buffer.from("/");
-const START_LABEL = Buffer.from("otel_start_time");
+const FORMER_START_LABEL = Buffer.from("otel_start_time");
+
+export type TranslationLimits = OtlpLimits & Pick<Limits, "haReplicaLabel" | "queryReplicaLabels">;
 
 /** Entries of a cache that lives for one request. */
 export const CACHE_ENTRIES_MAX = 4096;
@@ -61,6 +65,7 @@ interface Plan {
   /** From the resource and the scope. */
   readonly constant: readonly Uint8Array[];
   readonly hasBoundName: boolean;
+  readonly hasHiddenName: boolean;
 }
 
 type EncodedLabels = Map<string, Uint8Array>;
@@ -68,7 +73,7 @@ type EncodedLabels = Map<string, Uint8Array>;
 export class LabelTranslator {
   readonly #reader: ProtoReader;
   readonly #scratch: ProtoWriter;
-  readonly #limits: OtlpLimits;
+  readonly #limits: TranslationLimits;
   readonly #rules: NameRules;
   readonly #keys = new Map<string, Key>();
   #resource: readonly Attribute[] = [];
@@ -77,15 +82,24 @@ export class LabelTranslator {
   #promoted: EncodedLabels = new Map();
   #overriding: EncodedLabels = this.#identity;
   #plan: Plan | undefined;
-  /** Only start times tell the resource's processes apart. */
-  #isShared = false;
-  #startMs = 0;
+  #derived: DerivedInstance | undefined;
+  #hasInstanceId = false;
+  #hasHiddenName = false;
+  /** It writes the labels of release 0.5.0 (former-series.ts). */
+  readonly #isFormer: boolean;
+  #formerStartMs = 0;
 
-  constructor(reader: ProtoReader, scratch: ProtoWriter, limits: OtlpLimits, rules: NameRules) {
+  constructor(
+    reader: ProtoReader,
+    scratch: ProtoWriter,
+    limits: TranslationLimits,
+    isFormer: boolean,
+  ) {
     this.#reader = reader;
     this.#scratch = scratch;
     this.#limits = limits;
-    this.#rules = rules;
+    this.#rules = nameRules(limits);
+    this.#isFormer = isFormer;
   }
 
   setResource(attributes: readonly Attribute[]): void {
@@ -109,15 +123,19 @@ export class LabelTranslator {
     }
     this.#resource = attributes;
     this.#resourceKeys = keys;
-    this.#isShared = false;
-    const instanceName = instance?.length ? instance : this.#derivedInstance();
+    this.#hasHiddenName = keys.some(({ label }) => label === OTLP_LABEL);
+    this.#hasInstanceId = (instance?.length ?? 0) > 0;
+    const derived = this.#hasInstanceId ? undefined : this.#derivedInstance();
+    this.#derived = derived;
+    const derivedName = this.#isFormer ? derived?.formerName() : derived?.name;
+    const instanceName = derivedName === undefined ? instance : Buffer.from(derivedName);
     if (instanceName?.length) identity.set("instance", this.encoded("instance", instanceName));
     this.#identity = identity;
     this.#overriding = identity;
     this.#plan = undefined;
   }
 
-  #derivedInstance(): Uint8Array | undefined {
+  #derivedInstance(): DerivedInstance | undefined {
     const { otelDistinctSeriesEnabled, promoteOtelResourceAttributes } = this.#limits;
     if (!otelDistinctSeriesEnabled || this.#promoted.has("instance")) return undefined;
     const attributes = new Map<string, string>();
@@ -125,14 +143,31 @@ export class LabelTranslator {
       const value = valueOf(this.#resource[at] as Attribute);
       if (value.length > 0 && !IDENTIFYING.includes(key)) attributes.set(key, UTF8.decode(value));
     }
-    const { name, isShared } = deriveInstance(attributes, promoteOtelResourceAttributes);
-    this.#isShared = isShared;
-    return Buffer.from(name);
+    const { haReplicaLabel, queryReplicaLabels } = this.#limits;
+    const replicaLabels = [...PAIR_LABELS, haReplicaLabel, ...queryReplicaLabels];
+    return deriveInstance(attributes, promoteOtelResourceAttributes, (key) =>
+      replicaLabels.includes(this.#named(key).label),
+    );
   }
 
-  /** For the following points: when their total began, or 0 if they have none. */
-  setStart(startMs: number): void {
-    this.#startMs = this.#isShared ? startMs : 0;
+  /** Whether no other process sends the resource. */
+  get namesProcess(): boolean {
+    return this.#hasInstanceId || this.#derived?.namesProcess === true;
+  }
+
+  /** Whether several processes of an SDK may send the resource, so that only start times tell them apart. */
+  get isShared(): boolean {
+    return this.#derived?.isFromSdk === true && !this.#derived.namesProcess;
+  }
+
+  /** Whether release 0.5.0 gave the resource another `instance`. */
+  get isRenamed(): boolean {
+    return this.#derived?.isRenamed === true;
+  }
+
+  /** Takes the start of the following points' totals, or 0 if they have none. */
+  setFormerStart(startMs: number): void {
+    this.#formerStartMs = this.isShared ? startMs : 0;
   }
 
   setScope({ name, version, schemaUrl, attributes = [] }: Scope): void {
@@ -151,17 +186,22 @@ export class LabelTranslator {
     this.#plan = undefined;
   }
 
-  /** All labels of a point but the metric name. */
-  writePoint(out: ProtoWriter, attributes: readonly Attribute[]): void {
+  /** Call it before each point is written. Returns false if the point or its resource has a label that only Muninn may set. */
+  setPoint(attributes: readonly Attribute[]): boolean {
     if (this.#plan === undefined || !this.#haveSameKeys(this.#plan.attributes, attributes)) {
       const keys = this.#keysBeside(this.#overriding, attributes);
       this.#plan = planOf(attributes, keys, this.#overriding, this.#promoted);
     }
-    writePlanned(out, this.#reader, this.#plan, attributes);
+    return !this.#plan.hasHiddenName && !this.#hasHiddenName;
+  }
+
+  /** All labels of a point but the metric name. */
+  writePoint(out: ProtoWriter, attributes: readonly Attribute[]): void {
+    writePlanned(out, this.#reader, this.#plan as Plan, attributes);
     this.#writeStart(out);
   }
 
-  /** Whether the point written last has a label `le` or `quantile`. */
+  /** Whether the point has a label `le` or `quantile`. */
   get hasBoundName(): boolean {
     return this.#plan?.hasBoundName === true;
   }
@@ -179,7 +219,8 @@ export class LabelTranslator {
   }
 
   #writeStart(out: ProtoWriter): void {
-    if (this.#startMs > 0) writeLabel(out, START_LABEL, Buffer.from(String(this.#startMs)));
+    if (this.#formerStartMs > 0)
+      writeLabel(out, FORMER_START_LABEL, Buffer.from(String(this.#formerStartMs)));
   }
 
   /** The labels of the resource's `target_info` but the metric name. Undefined without attributes, or without job and instance. */
@@ -281,7 +322,7 @@ function planOf(
       constant.push(encoded);
   }
   const hasBoundName = ["le", "quantile"].some((name) => byName.has(name) || promoted.has(name));
-  return { attributes, labels, constant, hasBoundName };
+  return { attributes, labels, constant, hasBoundName, hasHiddenName: byName.has(OTLP_LABEL) };
 }
 
 /** From the first value that is not empty. */

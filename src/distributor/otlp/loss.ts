@@ -13,21 +13,22 @@ export interface Loss {
   readonly error: OpError;
 }
 
-/** Also counts what was not translated. `hasStoredBefore`: it has deltas that an earlier attempt has stored. */
+/** Also counts what was not translated. */
 export function lossOf(
   translation: Translation,
   outcome: PushOutcome,
   counts: TenantCounts,
-  hasStoredBefore = false,
 ): Loss | undefined {
   const { omissions, points } = translation;
   if (omissions.length === 0 && outcome.status < 300) return undefined;
   const omitted = omissions.reduce((sum, one) => sum + one.points, 0);
   if (omitted > 0) addTo(counts.discardedSamples, "otlp_parse_error", omitted);
-  const ours = omissions.map(({ points: count, text }): Refusal => {
+  const ours = omissions.map(({ points: count, text, isWarning }): Refusal => {
+    const id = "otlp-parse-error";
+    if (isWarning) return { id, samples: 0, text: `stored, but check ${text}.`, example: "" };
     const what =
       count === 0 ? "ignored" : `${count} data point${count === 1 ? "" : "s"} rejected, first`;
-    return { id: "otlp-parse-error", samples: count, text: `${what} in ${text}.`, example: "" };
+    return { id, samples: count, text: `${what} in ${text}.`, example: "" };
   });
   const { refusedSamples = 0, storedSamples = 0 } = outcome.counts ?? {};
   const ofTargets = translation.endsWithTargets ? targetSamples(outcome.refusals ?? []) : 0;
@@ -36,7 +37,7 @@ export function lossOf(
   const refusals = [...ours, ...(outcome.refusals ?? [])];
   return {
     points: omitted + Math.min(refused, points),
-    isTotal: omitted + refused > 0 && storedSamples === 0 && !hasStoredBefore,
+    isTotal: omitted + refused > 0 && storedSamples === 0,
     error: new OpError("push-invalid", message, { refusals, storedSamples }),
   };
 }

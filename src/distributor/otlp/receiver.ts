@@ -27,7 +27,7 @@ export interface OtlpBody {
   readonly isAbandoned: () => boolean;
 }
 
-type Rules = Pick<TranslationOptions, "limits" | "validTimes">;
+export type Rules = Pick<TranslationOptions, "limits" | "validTimes" | "lists" | "zerosMs">;
 
 /** Some milliseconds of work. A request that needs more is large. */
 const SLICE_BYTES = 2 * 2 ** 20;
@@ -69,7 +69,7 @@ export class OtlpReceiver {
       for (;;) {
         const step = steps.next();
         if (step.done === true) {
-          if (plain !== body.bytes && step.value.deltas === undefined) free(plain);
+          if (plain !== body.bytes) free(plain);
           return step.value;
         }
         await pause();
@@ -98,7 +98,7 @@ export class OtlpReceiver {
       objectBytesMax: formBytes,
       sliceBytes: SLICE_BYTES,
     });
-    if (request !== plain && translation.deltas === undefined) free(request);
+    if (request !== plain) free(request);
     return translation;
   }
 

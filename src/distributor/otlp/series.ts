@@ -1,5 +1,7 @@
 /** Writes the TimeSeries messages of one data point. */
+import { OTLP_LABEL, OTLP_PART, type OtlpPart } from "../../model/hidden-labels.ts";
 import type { OtlpLimits } from "../../model/limits.ts";
+import { packTimes } from "../../model/point-times.ts";
 import type { DataPoint, Exemplar } from "../../wire/otlp/data-point.ts";
 import { FIXED64, type ProtoReader, VARINT } from "../../wire/otlp/proto-reader.ts";
 import { type ProtoWriter, varintSize } from "../../wire/otlp/proto-writer.ts";
@@ -8,54 +10,56 @@ import { writeExemplar } from "./exemplars.ts";
 import { writeCustomBuckets, writeExponential } from "./histograms.ts";
 import { CACHE_ENTRIES_MAX, type LabelTranslator } from "./labels.ts";
 import { boundText } from "./names.ts";
+import type { Placement } from "./placement.ts";
 
-/** The decoder ignores older start times, as it does those of remote write. */
-const START_AGE_MAX_MS = 3_600_000;
-/** The SDKs' default export interval. An older start may be that of the process, and its zero outside a query's window. */
-const RECENT_START_MS = 60_000;
 /** Most series are longer than 127 bytes. */
 const SERIES_LENGTH_BYTES = 2;
 const NO_EXEMPLARS: readonly Exemplar[] = [];
-const NO_TIMES: readonly number[] = [];
 
 export interface Family {
   readonly kind: MetricKind;
   readonly name: string;
-  /** Its deltas are stored as they are. */
-  readonly isDelta: boolean;
+  /** Its deltas are stored as gauges, without their starts. */
+  readonly isPlainDelta: boolean;
   /** It counts from a start time, when it was zero. */
   readonly isCounter: boolean;
   /** Encoded `__name__` labels by suffix, filled as needed. */
   readonly nameLabels: Record<Suffix, Uint8Array | undefined>;
 }
 
-/** Series whose start may be too old for a zero that counts. */
-export interface OldCounters {
-  /** Where each ends in the output. */
-  readonly ends: number[];
-  /** The start that each has there, or 0. */
-  readonly startsMs: number[];
-  /** Of their earliest point. */
-  timeMs: number;
+/** It says how the series of one point are stored. */
+export interface Storage {
+  /** They get this value of the hidden label. */
+  readonly part?: OtlpPart | undefined;
+  /** Each is followed by its start sample. */
+  readonly placement?: Placement | undefined;
+  /** Its counters were zero at this time. It is 0 if that is not known. */
+  readonly zeroMs: number;
+}
+
+/** It is a series of a request, with the numbers of its resource and its point there. */
+export interface ListedSeries {
+  /** They are encoded. */
+  readonly labels: Uint8Array;
+  readonly resource: number;
+  readonly point: number;
+  readonly startMs: number;
+  readonly timeMs: number;
+  readonly isOldCounter: boolean;
 }
 
 type Suffix = "" | "_sum" | "_count" | "_bucket";
 type BoundName = "le" | "quantile";
 
-export type PointLabels = Pick<
-  LabelTranslator,
-  "encoded" | "writePoint" | "writePointWithout" | "hasBoundName"
->;
-
 export class SeriesWriter {
-  /** Floats and histograms written for points. */
-  samples = 0;
-  /** Series written for points. */
+  /** Series written for points, without start samples. Each has one sample. */
   seriesCount = 0;
-  #oldCounters: OldCounters = { ends: [], startsMs: [], timeMs: Infinity };
+  /** If it is set, it gets the labels of each series, as a view that lasts for the call. */
+  onSeries: ((labels: Uint8Array) => void) | undefined;
   readonly #reader: ProtoReader;
   readonly #out: ProtoWriter;
-  readonly #labels: PointLabels;
+  readonly #labels: LabelTranslator;
+  readonly #partLabels: Partial<Record<OtlpPart, Uint8Array>> = {};
   readonly #limits: OtlpLimits;
   readonly #boundLabels = {
     le: new Map<number, Uint8Array>(),
@@ -64,20 +68,15 @@ export class SeriesWriter {
   /** Where the current point's labels stand in the output, once its first series is written. */
   #labelsStart = -1;
   #labelsEnd = 0;
-  #earlierMs = NO_TIMES;
+  /** The labels of the current series end here, before the hidden one. */
+  #visibleEnd = 0;
+  #storage: Storage = { zeroMs: 0 };
 
-  constructor(reader: ProtoReader, out: ProtoWriter, labels: PointLabels, limits: OtlpLimits) {
+  constructor(reader: ProtoReader, out: ProtoWriter, labels: LabelTranslator, limits: OtlpLimits) {
     this.#reader = reader;
     this.#out = out;
     this.#labels = labels;
     this.#limits = limits;
-  }
-
-  /** Returns those written since the last call. */
-  takeOldCounters(): OldCounters {
-    const taken = this.#oldCounters;
-    this.#oldCounters = { ends: [], startsMs: [], timeMs: Infinity };
-    return taken;
   }
 
   isNative({ kind }: Family): boolean {
@@ -87,10 +86,9 @@ export class SeriesWriter {
     );
   }
 
-  /** The point's values also get a sample at each of `earlierMs`. */
-  write(family: Family, point: DataPoint, earlierMs = NO_TIMES): void {
+  write(family: Family, point: DataPoint, storage: Storage): void {
     this.#labelsStart = -1;
-    this.#earlierMs = earlierMs;
+    this.#storage = storage;
     const exemplars =
       point.exemplars.length === 0
         ? NO_EXEMPLARS
@@ -102,39 +100,31 @@ export class SeriesWriter {
     else if (family.kind === "summary") this.#summary(family, point);
     else {
       const opened = this.#open(family, point, "");
-      this.#sample(point, point.value ?? 0);
-      this.#close(opened, family, point, exemplars);
+      this.#sample(opened, point, point.value ?? 0);
+      this.#close(opened, exemplars);
     }
   }
 
-  /** The point's value alone, whatever its kind. */
-  writeFloat(family: Family, point: DataPoint): void {
-    this.#labelsStart = -1;
-    this.#earlierMs = NO_TIMES;
-    this.#total(family, point, "", point.value ?? 0);
-  }
-
   writeTargetInfo(labels: Uint8Array, timesMs: Iterable<number>): void {
-    const opened = this.#out.open(1, SERIES_LENGTH_BYTES);
-    this.#out.raw(TARGET_INFO_LABEL);
-    this.#out.raw(labels);
-    for (const timeMs of timesMs) writeSample(this.#out, timeMs, 1, false);
-    this.#out.close(opened, SERIES_LENGTH_BYTES);
+    const out = this.#out;
+    const opened = out.open(1, SERIES_LENGTH_BYTES);
+    out.raw(TARGET_INFO_LABEL);
+    out.raw(labels);
+    for (const timeMs of timesMs) writeSample(out, timeMs, 1, false);
+    out.close(opened, SERIES_LENGTH_BYTES);
   }
 
   #native(family: Family, point: DataPoint, exemplars: readonly Exemplar[]): void {
+    const { part, placement } = this.#storage;
     const opened = this.#open(family, point, "");
-    for (const timeMs of this.#earlierMs) this.#histogram(family, { ...point, timeMs });
-    this.#histogram(family, point);
-    this.#close(opened, family, point, exemplars);
-  }
-
-  #histogram(family: Family, point: DataPoint): void {
+    this.#endLabels(opened);
     const histogram = this.#out.open(4);
     const write = family.kind === "histogram" ? writeCustomBuckets : writeExponential;
-    write(this.#out, point, family.isDelta);
+    const stored = placement ? { ...point, timeMs: placement.storedMs } : point;
+    // Deltas and the totals of several writers go up and down, and each fall would cut a counter's chunk.
+    write(this.#out, stored, family.isPlainDelta || part !== undefined);
     this.#out.close(histogram);
-    this.samples++;
+    this.#close(opened, exemplars);
   }
 
   #classic(family: Family, point: DataPoint, exemplars: readonly Exemplar[]): void {
@@ -150,8 +140,8 @@ export class SeriesWriter {
       cumulative += positive.counts[at] ?? 0;
       const opened = this.#open(family, point, "_bucket", "le");
       this.#out.raw(this.#boundLabel("le", at < finite ? (bounds[at] as number) : Infinity));
-      this.#sample(point, at < finite ? cumulative : count);
-      this.#close(opened, family, point, byBucket?.get(at) ?? NO_EXEMPLARS);
+      this.#sample(opened, point, at < finite ? cumulative : count);
+      this.#close(opened, byBucket?.get(at) ?? NO_EXEMPLARS);
     }
   }
 
@@ -160,9 +150,9 @@ export class SeriesWriter {
     for (const { quantile, value } of point.distribution.quantiles) {
       const opened = this.#open(family, point, "", "quantile");
       this.#out.raw(this.#boundLabel("quantile", quantile));
-      this.#sample(point, value);
-      // No start time: a quantile does not begin at zero.
-      this.#end(opened);
+      this.#sample(opened, point, value);
+      // A quantile does not begin at zero.
+      this.#close(opened, NO_EXEMPLARS, 0);
     }
   }
 
@@ -173,8 +163,8 @@ export class SeriesWriter {
 
   #total(family: Family, point: DataPoint, suffix: Suffix, value: number): void {
     const opened = this.#open(family, point, suffix);
-    this.#sample(point, value);
-    this.#close(opened, family, point, NO_EXEMPLARS);
+    this.#sample(opened, point, value);
+    this.#close(opened, NO_EXEMPLARS);
   }
 
   /** The caller adds the label `boundName`, which replaces an attribute of that name. */
@@ -197,33 +187,45 @@ export class SeriesWriter {
     return opened;
   }
 
-  #sample(point: DataPoint, value: number): void {
-    for (const timeMs of this.#earlierMs) writeSample(this.#out, timeMs, value, false);
-    writeSample(this.#out, point.timeMs, value, point.isStale);
-    this.samples += 1 + this.#earlierMs.length;
+  #endLabels(opened: number): void {
+    const { part } = this.#storage;
+    this.#visibleEnd = this.#out.length;
+    if (part !== undefined) this.#out.raw(this.#partLabel(part));
+    this.onSeries?.(this.#out.written.subarray(opened + SERIES_LENGTH_BYTES));
   }
 
-  #close(opened: number, family: Family, point: DataPoint, exemplars: readonly Exemplar[]): void {
+  #sample(opened: number, point: DataPoint, value: number): void {
+    this.#endLabels(opened);
+    writeSample(this.#out, this.#storage.placement?.storedMs ?? point.timeMs, value, point.isStale);
+  }
+
+  #close(opened: number, exemplars: readonly Exemplar[], zeroMs = this.#storage.zeroMs): void {
     const out = this.#out;
+    const { placement } = this.#storage;
     for (const exemplar of exemplars) writeExemplar(out, this.#reader, exemplar);
-    const wantsZero =
-      this.#limits.otelCreatedTimestampZeroIngestionEnabled && family.isCounter && !point.isStale;
-    const ageMs = wantsZero && point.startMs > 0 ? point.timeMs - point.startMs : 0;
-    if (ageMs > 0 && ageMs <= START_AGE_MAX_MS) writeStart(out, point.startMs);
-    this.#end(opened);
-    if (ageMs <= RECENT_START_MS) return;
-    this.#oldCounters.ends.push(out.length);
-    this.#oldCounters.startsMs.push(ageMs <= START_AGE_MAX_MS ? point.startMs : 0);
-    this.#oldCounters.timeMs = Math.min(this.#oldCounters.timeMs, point.timeMs);
-  }
-
-  #end(opened: number): void {
-    const out = this.#out;
+    if (zeroMs > 0 && placement === undefined) {
+      out.byte((6 << 3) | VARINT);
+      out.varint(zeroMs);
+    }
     const length = out.length;
     out.close(opened, SERIES_LENGTH_BYTES);
     this.seriesCount++;
     // A long series has moved, and its labels with it.
-    if (out.length !== length) this.#labelsStart = -1;
+    const movedBytes = out.length - length;
+    if (movedBytes > 0) this.#labelsStart = -1;
+    if (placement === undefined) return;
+    const { part, storedMs } = placement;
+    const isFromZero = part === OTLP_PART.sharedStarts && zeroMs > 0;
+    const times = isFromZero ? { ...placement, isFromZero } : placement;
+    const sibling = out.open(1, SERIES_LENGTH_BYTES);
+    out.repeat(opened + SERIES_LENGTH_BYTES + movedBytes, this.#visibleEnd + movedBytes);
+    out.raw(this.#partLabel(part));
+    writeSample(out, storedMs, packTimes(part, storedMs, times), false);
+    out.close(sibling, SERIES_LENGTH_BYTES);
+  }
+
+  #partLabel(part: OtlpPart): Uint8Array {
+    return (this.#partLabels[part] ??= this.#labels.encoded(OTLP_LABEL, Buffer.from(part)));
   }
 
   #boundLabel(name: BoundName, bound: number): Uint8Array {
@@ -238,12 +240,7 @@ export class SeriesWriter {
   }
 }
 
-const TARGET_INFO_LABEL = Buffer.from("\x0a\x17\x0a\x08__name__\x12\x0btarget_info");
-
-export function writeStart(out: ProtoWriter, startMs: number): void {
-  out.byte((6 << 3) | VARINT);
-  out.varint(startMs);
-}
+export const TARGET_INFO_LABEL = Buffer.from("\x0a\x17\x0a\x08__name__\x12\x0btarget_info");
 
 export function writeSample(
   out: ProtoWriter,

@@ -1,6 +1,7 @@
 /** An OTLP request in protobuf becomes an uncompressed remote write 1.0 request, by Prometheus' rules (docs/send/opentelemetry.md). */
-import { crc32 } from "node:zlib";
-import type { OtlpLimits } from "../../model/limits.ts";
+import { START_AGE_MAX_MS } from "../../kernel/layout/intake-control.ts";
+import { OTLP_LABEL, OTLP_PART } from "../../model/hidden-labels.ts";
+import type { StartsPart } from "../../model/point-times.ts";
 import type { Attribute } from "../../wire/otlp/attributes.ts";
 import { type DataPoint, readDataPoint } from "../../wire/otlp/data-point.ts";
 import { ProtoReader, type Span, VARINT } from "../../wire/otlp/proto-reader.ts";
@@ -17,21 +18,20 @@ import {
 } from "../../wire/otlp/request.ts";
 import type { ValidTimes } from "../intake-limits.ts";
 import { AllowanceExceeded } from "../push-memory.ts";
-import { RequestDeltas } from "./deltas/request-deltas.ts";
-import { deltaProblem } from "./deltas/totals.ts";
 import { explicitProblem, nativeProblem } from "./histograms.ts";
-import { CACHE_ENTRIES_MAX, LabelTranslator } from "./labels.ts";
+import { CACHE_ENTRIES_MAX, LabelTranslator, type TranslationLimits } from "./labels.ts";
 import { metricName, type NameRules, nameRules, unitName } from "./names.ts";
-import { type Family, type OldCounters, SeriesWriter } from "./series.ts";
+import { attributesHash, hasStart, type Placement, Placer, placeTotal } from "./placement.ts";
+import { type Family, type ListedSeries, SeriesWriter, TARGET_INFO_LABEL } from "./series.ts";
 import { joinedRuns, PointTimes, sampleTimes, type TimeSpan } from "./target-times.ts";
 
 export interface Translation {
   readonly body: Buffer;
-  /** Points to be converted to cumulative, which `body` lacks. They refer to the request's bytes. */
-  readonly deltas: RequestDeltas | undefined;
-  /** The resources that have a start time. */
+  /** The resources that have a start time, or had other labels in release 0.5.0. */
   readonly exports: readonly ResourceExport[];
-  /** Data points in `body` and `deltas`, and the samples in `body`. */
+  /** It is empty unless the option `lists` is set. */
+  readonly listed: readonly ListedSeries[];
+  /** Data points in `body`, and their samples. */
   readonly points: number;
   readonly samples: number;
   /** In `body`, no series of a point follows a `target_info` or has its name. */
@@ -42,28 +42,43 @@ export interface Translation {
 
 /** What one occurrence of a resource has in `body`. */
 export interface ResourceExport {
+  /** It is the number of this occurrence in the request. */
+  readonly resource: number;
   readonly resourceHash: number;
-  readonly span: Span;
+  /** It leaves out deltas, which come and go. */
   readonly seriesCount: number;
   /** The start times of its points, some more than once. */
   readonly startsMs: readonly number[];
-  readonly oldCounters: OldCounters;
+  /** Some counter has a start that is probably that of its process. */
+  readonly hasOldCounters: boolean;
+  readonly isRenamed: boolean;
 }
 
 export interface Omission {
-  /** 0 for a warning. */
+  /** 0 if only a part of a point is left out, or nothing. */
   points: number;
   readonly text: string;
+  /** Nothing is left out, but results may be wrong. */
+  readonly isWarning?: true;
 }
 
+/** It stands for the series that `ResourceExport` counts, or for all without hidden labels, as this release or 0.5.0 names them. */
+type Listing = "counted" | "current" | "former";
+
+export type List = (listing: Listing) => Promise<readonly ListedSeries[]>;
+
 export interface TranslationOptions {
-  readonly limits: OtlpLimits;
+  readonly limits: TranslationLimits;
+  /** The result lists these series, and its body is of no use. */
+  readonly lists?: Listing;
+  /** By the number of a point, it says when its counters were zero, or 0 for no zero. That overrides the point's start. */
+  readonly zerosMs?: ReadonlyMap<number, number>;
   /** Points at other times will be rejected, and get no `target_info`. */
   readonly validTimes?: ValidTimes | undefined;
   /** A larger result throws `tooLarge()`: labels are repeated for each series, so it can be many times the request. */
   readonly bytesMax: number;
   readonly tooLarge: () => Error;
-  /** For what is kept of resources and delta points. More throws AllowanceExceeded. */
+  /** For what is kept of resources and points. More throws AllowanceExceeded. */
   readonly objectBytesMax?: number;
   /** The generator yields after about this many bytes, read and written together. */
   readonly sliceBytes: number;
@@ -81,17 +96,30 @@ export function translate(
 const MESSAGE_COST_BYTES = 64;
 /** Heap of a ResourceExport, without its lists. */
 const EXPORT_BYTES = 512;
+/** Heap of a point's hash, and of a listed series without its labels. */
+const [HASH_BYTES, LISTED_BYTES] = [64, 256];
+/** The SDKs' default export interval. An older start may be that of the process. */
+const RECENT_START_MS = 60_000;
+/** The scopes of a Collector's receivers have such names. They often give a server's total their own start. */
+const RECEIVER_SCOPE = /^otelcol\/|(^|\/)\w*receiver(\/|$)/;
 const METADATA_TYPES = { unknown: 0, counter: 1, gauge: 2, histogram: 3, summary: 5 } as const;
 
 const TOO_LONG = `is longer than ${ITEM_BYTES_MAX} bytes`;
 const DELTA =
-  "it has delta temporality, and -distributor.otel-convert-deltas-to-cumulative (otel_convert_deltas_to_cumulative for one tenant) is off. Turn that on, export cumulative metrics (OTEL_EXPORTER_OTLP_METRICS_TEMPORALITY_PREFERENCE=cumulative), or store the deltas as they are with -distributor.otel-native-delta-ingestion";
+  "it has delta temporality, and -distributor.otel-convert-deltas-to-cumulative (otel_convert_deltas_to_cumulative for one tenant) is off. Turn that on, export cumulative metrics (OTEL_EXPORTER_OTLP_METRICS_TEMPORALITY_PREFERENCE=cumulative), or store the deltas as gauges with -distributor.otel-native-delta-ingestion";
+
+const NO_START =
+  "its points have no start time and its resource names no process, so the points of several processes would overwrite each other. Set the resource attribute service.instance.id";
+const NOT_MONOTONIC =
+  "it is a sum with delta temporality that can fall, so its total is not known, and only its changes are stored. Export it with cumulative temporality";
 
 type Problem = readonly [reason: string, text: string];
 
 interface Source {
-  readonly resource: readonly Attribute[];
   readonly scope: Scope;
+  readonly isReceiver: boolean;
+  /** It is made at the first point that needs it. */
+  readonly placer: () => Placer;
 }
 
 class Translator {
@@ -107,8 +135,10 @@ class Translator {
   readonly #targets = new Map<string, TimeSpan[]>();
   readonly #pointTimes = new PointTimes();
   readonly #exports: ResourceExport[] = [];
-  #startsMs: number[] = [];
-  #deltas: RequestDeltas | undefined;
+  readonly #listed: ListedSeries[] = [];
+  #resources = 0;
+  #export = newExport();
+  #objectBytes = 0;
   #points = 0;
   #endsWithTargets = true;
   #readBytes = 0;
@@ -121,7 +151,7 @@ class Translator {
     this.#reader = new ProtoReader(request);
     this.#out = new ProtoWriter(2 * Math.min(request.length, sliceBytes), bytesMax, tooLarge);
     const scratch = new ProtoWriter(512, bytesMax, tooLarge);
-    this.#labels = new LabelTranslator(this.#reader, scratch, limits, this.#rules);
+    this.#labels = new LabelTranslator(this.#reader, scratch, limits, options.lists === "former");
     this.#series = new SeriesWriter(this.#reader, this.#out, this.#labels, limits);
     this.#sliceEnd = sliceBytes;
   }
@@ -137,10 +167,10 @@ class Translator {
     this.#writeTargets();
     return {
       body: this.#out.written,
-      deltas: this.#deltas,
       exports: this.#exports,
+      listed: this.#listed,
       points: this.#points,
-      samples: this.#series.samples,
+      samples: this.#series.seriesCount,
       endsWithTargets: this.#endsWithTargets,
       omissions: [...this.#omissions.values()],
     };
@@ -150,7 +180,9 @@ class Translator {
     const reader = this.#reader;
     const { attributes, scopes } = readResource(reader, span);
     this.#labels.setResource(attributes ?? []);
-    const [start, countBefore] = [this.#out.length, this.#series.seriesCount];
+    const resource = { span, attributes: attributes ?? [] };
+    let made: Placer | undefined;
+    const placer = (): Placer => (made ??= new Placer(reader, resource, this.#labels.namesProcess));
     for (let scopeSpan = scopes.next(); scopeSpan !== undefined; scopeSpan = scopes.next()) {
       const scope = readScope(reader, scopeSpan);
       this.#labels.setScope(scope);
@@ -158,15 +190,17 @@ class Translator {
       const problem: Problem | undefined = isTooLong
         ? ["size", `its resource or scope ${TOO_LONG}`]
         : undefined;
-      const source = { resource: attributes ?? [], scope };
+      const isReceiver = !isTooLong && RECEIVER_SCOPE.test(reader.text(scope.name));
+      const source = { scope, isReceiver, placer };
       for (let one = scope.metrics.next(); one !== undefined; one = scope.metrics.next()) {
         yield* this.#metric(readMetric(reader, one), source, problem);
         if (this.#isSliceOver(0)) yield;
       }
       if (this.#isSliceOver(MESSAGE_COST_BYTES * (scope.attributes?.length ?? 0))) yield;
     }
-    this.#noteExport(attributes ?? [], start, countBefore);
+    this.#noteExport(resource.attributes);
     this.#noteTarget();
+    this.#resources++;
     if (this.#isSliceOver(MESSAGE_COST_BYTES * (attributes?.length ?? 0))) yield;
   }
 
@@ -189,10 +223,7 @@ class Translator {
 
   #point(metric: Metric, family: Family, span: Span, source: Source): void {
     const point = readDataPoint(this.#reader, span, family.kind);
-    const isConverted = metric.temporality === TEMPORALITY.delta && !family.isDelta;
-    const problem =
-      this.#pointProblem(family, point) ??
-      (isConverted ? this.#deltaProblem(family, point) : undefined);
+    const problem = this.#pointProblem(family, point);
     if (problem !== undefined) {
       this.#omit(metric, 1, problem);
       return;
@@ -200,34 +231,93 @@ class Translator {
     for (const { value } of point.exemplars) {
       if (value === undefined) this.#omit(metric, 0, ["exemplar", "an exemplar has no value"]);
     }
-    const isTotal = family.kind !== "gauge" && metric.temporality !== TEMPORALITY.delta;
-    this.#labels.setStart(isTotal ? point.startMs : 0);
-    if (isConverted) {
-      this.#deltas ??= new RequestDeltas(this.#reader, this.#labels, this.#options);
-      this.#deltas.add(family, point, { span, ...source });
-      this.#checkObjects();
-    } else {
-      this.#series.write(family, point);
-      const isNewStart = point.startMs > 0 && point.startMs !== this.#startsMs.at(-1);
-      if (isNewStart && !family.isDelta) this.#startsMs.push(point.startMs);
-    }
+    const { lists } = this.#options;
+    const isDelta = metric.temporality === TEMPORALITY.delta;
+    if (lists !== undefined) this.#list(family, point, isDelta, source);
+    else if (isDelta && !family.isPlainDelta) {
+      if (family.kind === "sum" && !family.isCounter) this.#warn(metric, NOT_MONOTONIC);
+      const placement = this.#place(OTLP_PART.deltaStarts, source, metric, span, point);
+      this.#series.write(family, point, { part: OTLP_PART.deltas, placement, zeroMs: 0 });
+    } else this.#counted(metric, family, span, point, source);
     this.#points++;
     if (this.#isValidTime(point.timeMs)) this.#pointTimes.add(point.timeMs);
+  }
+
+  /** Writes a gauge or a total. */
+  #counted(metric: Metric, family: Family, span: Span, point: DataPoint, source: Source): void {
+    const [series, own] = [this.#series, this.#export];
+    const ageMs = this.#counterAgeMs(family, point, source);
+    const givenMs = this.#options.zerosMs?.get(this.#points);
+    const zeroMs = givenMs ?? (ageMs <= START_AGE_MAX_MS ? point.startMs : 0);
+    const part = OTLP_PART.shared;
+    let countBefore = series.seriesCount;
+    if (!this.#labels.isShared || family.isPlainDelta) {
+      series.write(family, point, { zeroMs: zeroMs < point.timeMs ? zeroMs : 0 });
+    } else if (!hasStart(point)) {
+      this.#warn(metric, NO_START);
+      series.write(family, point, { part, zeroMs: 0 });
+    } else if (family.kind === "gauge") {
+      const placement = this.#place(OTLP_PART.sharedStarts, source, metric, span, point);
+      series.write(family, point, { part, placement, zeroMs: 0 });
+    } else {
+      // A start sample can only say that a total was zero at its start, so a later zero is a point of its own.
+      const zero = givenMs ? zeroOf(point, givenMs) : undefined;
+      if (zero) series.write(family, zero, { part, placement: placeTotal(zero), zeroMs: 0 });
+      countBefore = series.seriesCount;
+      series.write(family, point, {
+        part,
+        placement: placeTotal(point),
+        zeroMs: zero ? 0 : zeroMs,
+      });
+    }
+    own.seriesCount += series.seriesCount - countBefore;
+    own.hasOldCounters ||= ageMs > RECENT_START_MS;
+    const isNewStart = point.startMs > 0 && point.startMs !== own.startsMs.at(-1);
+    if (isNewStart && !family.isPlainDelta) own.startsMs.push(point.startMs);
+  }
+
+  #place(
+    part: StartsPart,
+    source: Source,
+    metric: Metric,
+    span: Span,
+    point: DataPoint,
+  ): Placement {
+    const placer = source.placer();
+    this.#checkObjects(HASH_BYTES * placer.pointCount);
+    return placer.place(part, source.scope, metric, span, point);
+  }
+
+  /** Returns NaN unless the point is a total that counts from zero at its start. */
+  #counterAgeMs(family: Family, point: DataPoint, { isReceiver }: Source): number {
+    const wantsZero = this.#options.limits.otelCreatedTimestampZeroIngestionEnabled;
+    const mayGetZero = wantsZero && family.isCounter && !isReceiver && !point.isStale;
+    return mayGetZero && hasStart(point) ? point.timeMs - point.startMs : Number.NaN;
+  }
+
+  #list(family: Family, point: DataPoint, isDelta: boolean, source: Source): void {
+    const { lists } = this.#options;
+    if (lists === "counted" && isDelta && !family.isPlainDelta) return;
+    if (lists === "former")
+      this.#labels.setFormerStart(isDelta || family.kind === "gauge" ? 0 : point.startMs);
+    const isOldCounter = this.#counterAgeMs(family, point, source) > RECENT_START_MS;
+    const { startMs, timeMs } = point;
+    this.#series.onSeries = (labels) =>
+      this.#addListed({ labels, point: this.#points, startMs, timeMs, isOldCounter });
+    const isShared = this.#labels.isShared && lists === "counted" && !isDelta;
+    this.#series.write(family, point, { part: isShared ? OTLP_PART.shared : undefined, zeroMs: 0 });
+    this.#out.length = 0;
+  }
+
+  #addListed(series: Omit<ListedSeries, "resource">): void {
+    this.#listed.push({ ...series, labels: Buffer.from(series.labels), resource: this.#resources });
+    this.#objectBytes += LISTED_BYTES + series.labels.length;
+    this.#checkObjects();
   }
 
   #isValidTime(timeMs: number): boolean {
     const valid = this.#options.validTimes;
     return valid === undefined || (timeMs >= valid.minTimeMs && timeMs <= valid.maxTimeMs);
-  }
-
-  /** What the distributor would reject must not enter a total. */
-  #deltaProblem({ kind, isCounter }: Family, point: DataPoint): Problem | undefined {
-    if (!this.#isValidTime(point.timeMs)) {
-      const text = `the data point's time, ${point.timeMs} ms, is too far in the future or the past; check the sender's clock, -validation.create-grace-period and -validation.past-grace-period`;
-      return ["delta time", text];
-    }
-    const text = point.isStale ? undefined : deltaProblem(kind, isCounter, point);
-    return text === undefined ? undefined : ["delta value", text];
   }
 
   #metricProblem({ name, unit, description, temporality }: Metric): Problem | undefined {
@@ -245,6 +335,11 @@ class Translator {
 
   #pointProblem(family: Family, point: DataPoint): Problem | undefined {
     if (point.timeMs === 0) return ["time", "the data point has no time"];
+    if (!this.#labels.setPoint(point.attributes))
+      return [
+        "hidden",
+        `an attribute becomes the label ${OTLP_LABEL}, which is reserved; rename it`,
+      ];
     if (family.kind === "gauge" || family.kind === "sum") {
       return point.value === undefined && !point.isStale
         ? ["value", "the data point has no value"]
@@ -260,19 +355,19 @@ class Translator {
   #familyOf(metric: Metric, kind: Family["kind"]): Family {
     const reader = this.#reader;
     const { isMonotonic } = metric;
-    const isDelta =
+    const isPlainDelta =
       metric.temporality === TEMPORALITY.delta && this.#options.limits.otelNativeDeltaIngestion;
     const [name, unit] = [reader.text(metric.name), reader.text(metric.unit)];
     const help = reader.text(metric.description);
-    const key = `${kind} ${isMonotonic} ${isDelta} ${name.length} ${unit.length} ${name}${unit}${help}`;
+    const key = `${kind} ${isMonotonic} ${isPlainDelta} ${name.length} ${unit.length} ${name}${unit}${help}`;
     const known = this.#families.get(key);
     if (known !== undefined) return known;
     const type = isMonotonic ? "counter" : kind === "gauge" ? "gauge" : "other";
     const family: Family = {
       kind,
       name: metricName({ name, unit, type }, this.#rules),
-      isDelta,
-      isCounter: !isDelta && kind !== "gauge" && (kind !== "sum" || isMonotonic),
+      isPlainDelta,
+      isCounter: !isPlainDelta && kind !== "gauge" && (kind !== "sum" || isMonotonic),
       nameLabels: { "": undefined, _sum: undefined, _count: undefined, _bucket: undefined },
     };
     if (this.#families.size >= CACHE_ENTRIES_MAX) this.#families.clear();
@@ -289,28 +384,31 @@ class Translator {
     return family;
   }
 
-  #noteExport(resource: readonly Attribute[], start: number, countBefore: number): void {
-    if (this.#startsMs.length === 0) return;
-    this.#exports.push({
-      resourceHash: resourceHash(resource),
-      span: { start, end: this.#out.length },
-      seriesCount: this.#series.seriesCount - countBefore,
-      startsMs: this.#startsMs,
-      oldCounters: this.#series.takeOldCounters(),
-    });
-    this.#startsMs = [];
+  #noteExport(attributes: readonly Attribute[]): void {
+    const [own, { isRenamed }] = [this.#export, this.#labels];
+    this.#export = newExport();
+    if (own.startsMs.length === 0 && !isRenamed) return;
+    const resourceHash = attributesHash(attributes);
+    this.#exports.push({ ...own, resource: this.#resources, resourceHash, isRenamed });
+    this.#objectBytes += EXPORT_BYTES;
     this.#checkObjects();
   }
 
-  #checkObjects(): void {
-    const bytes = EXPORT_BYTES * this.#exports.length + (this.#deltas?.heldBytes ?? 0);
-    if (bytes > (this.#options.objectBytesMax ?? Infinity)) throw new AllowanceExceeded();
+  #checkObjects(moreBytes = 0): void {
+    if (this.#objectBytes + moreBytes > (this.#options.objectBytesMax ?? Infinity))
+      throw new AllowanceExceeded();
   }
 
   #noteTarget(): void {
     const spans = this.#pointTimes.takeSpans();
-    const key = spans.length === 0 ? undefined : this.#labels.targetInfo()?.toString("latin1");
-    if (key === undefined) return;
+    const labels = spans.length === 0 ? undefined : this.#labels.targetInfo();
+    if (labels === undefined) return;
+    const { lists } = this.#options;
+    if (lists === "former" || lists === "current") {
+      const info = { point: -1, startMs: 0, timeMs: spans[0]?.fromMs ?? 0, isOldCounter: false };
+      this.#addListed({ ...info, labels: Buffer.concat([TARGET_INFO_LABEL, labels]) });
+    }
+    const key = labels.toString("latin1");
     const known = this.#targets.get(key);
     if (known === undefined) this.#targets.set(key, spans);
     else for (const span of spans) known.push(span);
@@ -324,16 +422,20 @@ class Translator {
     this.#targets.clear();
   }
 
-  #omit({ name }: Metric, points: number, [reason, text]: Problem): void {
+  #omit(metric: Metric, points: number, [reason, text]: Problem): void {
     const known = this.#omissions.get(reason);
     if (known !== undefined) known.points += points;
-    else {
-      const shown = this.#reader.text({
-        start: name.start,
-        end: Math.min(name.end, name.start + 200),
-      });
-      this.#omissions.set(reason, { points, text: `metric ${JSON.stringify(shown)}: ${text}` });
-    }
+    else this.#omissions.set(reason, { points, text: this.#about(metric, text) });
+  }
+
+  #warn(metric: Metric, text: string): void {
+    if (!this.#omissions.has(text))
+      this.#omissions.set(text, { points: 0, text: this.#about(metric, text), isWarning: true });
+  }
+
+  #about({ name: { start, end } }: Metric, text: string): string {
+    const shown = this.#reader.text({ start, end: Math.min(end, start + 200) });
+    return `metric ${JSON.stringify(shown)}: ${text}`;
   }
 
   #isSliceOver(readBytes: number): boolean {
@@ -345,15 +447,22 @@ class Translator {
   }
 }
 
-/** The same for any order of the attributes. */
-function resourceHash(attributes: readonly Attribute[]): number {
-  let hash = 0;
-  for (const { source, start, end } of attributes) hash += crc32(source.subarray(start, end));
-  return hash;
+function newExport(): { seriesCount: number; startsMs: number[]; hasOldCounters: boolean } {
+  return { seriesCount: 0, startsMs: [], hasOldCounters: false };
 }
 
-function metadataType({ kind, isDelta, isCounter }: Family): number {
-  if (isDelta) return METADATA_TYPES.unknown;
+/** It has the point's buckets, with nothing in them. */
+function zeroOf(point: DataPoint, timeMs: number): DataPoint {
+  const { offset, counts } = point.distribution.positive;
+  const positive = { offset, counts: counts.map(() => 0) };
+  const empty = { count: 0, zeroCount: 0, negative: { offset: 0, counts: [] }, quantiles: [] };
+  const distribution = { ...point.distribution, ...empty, positive };
+  const value = point.value === undefined ? undefined : 0;
+  return { ...point, timeMs, value, distribution, exemplars: [] };
+}
+
+function metadataType({ kind, isPlainDelta, isCounter }: Family): number {
+  if (isPlainDelta) return METADATA_TYPES.unknown;
   if (kind === "summary") return METADATA_TYPES.summary;
   if (kind === "histogram" || kind === "exponentialHistogram") return METADATA_TYPES.histogram;
   return isCounter ? METADATA_TYPES.counter : METADATA_TYPES.gauge;

@@ -10,6 +10,7 @@ import { INTERVAL_SAMPLES_MIN } from "../../kernel/layout/head-reads.ts";
 import { gapRejection } from "../../rpc/gap-rejection.ts";
 import type { RejectedSamples, SeriesBatch } from "../../rpc/ingester.ts";
 import { encodeTimes, type LastSample, sampleColumns } from "../../rpc/last-samples.ts";
+import { Claims } from "../claims.ts";
 import type { PushRows } from "../push-rows.ts";
 import type { Tenant } from "../tenants.ts";
 import { readLastSamples } from "./last-samples.ts";
@@ -36,11 +37,14 @@ interface Prepared {
 }
 
 export class FailoverReads {
+  /** Claims read the same samples, so they share the summaries of blocks. */
+  readonly claims: Claims;
   readonly #samples: SamplesById;
   #madeRule: OverlapRule | undefined;
 
   constructor(clock: Clock, slicer: TimeSlicer) {
     this.#samples = new SamplesById(clock, slicer);
+    this.claims = new Claims(this.#samples);
   }
 
   /** Made at first use, since it holds a WebAssembly instance. */

@@ -1,4 +1,4 @@
-/** Each series' last sample before a push. An HA failover forwards it to the other replicas, and OTLP deltas continue its total. */
+/** Each series' last sample before a push. An HA failover forwards it to the other replicas, and OTLP tells new series by it. */
 import type { OverlapRule } from "../../kernel/host/overlap.ts";
 import type { SeriesBatch } from "../../rpc/ingester.ts";
 import { decodeLastSamples, encodeLastSamples } from "../../rpc/last-samples.ts";

@@ -55,8 +55,6 @@ export interface IntakeLimits {
   readonly relabel?: RelabelSeries | undefined;
   /** They are set before anything else looks at a series. */
   readonly extraLabels?: ExtraLabels | undefined;
-  /** The body begins with this many bytes of series that are sums over their origins, and so have none. */
-  readonly summedBytes?: number | undefined;
   /** The body was translated from OTLP, so its series may have the hidden label `__otlp__`. */
   readonly hasOtlpParts?: boolean | undefined;
   /** Absent: "1.0". */
@@ -380,7 +378,6 @@ export class IntakeKernel {
     set(Control.GENERATION, generation);
     set(Control.MINUTE, limits.minute ?? 0);
     set(Control.KEEPS_EXCESS_PAIRS, Number(limits.ha?.keepsExcess === true));
-    set(Control.SUMMED_BYTES, limits.summedBytes ?? 0);
     set(Control.WANTS_ZEROS, Number(limits.wantsZeros === true));
   }
 

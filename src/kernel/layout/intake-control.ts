@@ -64,7 +64,9 @@ export const GENERATION: usize = 468;
 export const MINUTE: usize = 472;
 export const WANTS_ZEROS: usize = 476;
 export const KEEPS_EXCESS_PAIRS: usize = 480;
-export const SUMMED_BYTES: usize = 508; // the series that begin before this offset get no origin
+
+/** An older start gets no zero. Its sample is not the first, and a wrong zero would add a whole total. */
+export const START_AGE_MAX_MS: u32 = 300_000;
 
 // Values of FORMAT.
 export const FORMAT_V1: u32 = 0;

@@ -21,6 +21,7 @@ export const FLAG_INTERVALS: u32 = 32;
 export const FLAG_REPLICA: u32 = 64;
 export const FLAG_RULE_RESULTS: u32 = 128;
 export const FLAG_FIRST_ROWS: u32 = 256;
+export const FLAG_CLAIMS: u32 = 512;
 export const JOINED_SERIES_MAX: u32 = 8192;
 export const FLAGS_KNOWN: u32 =
   FLAG_ONE_SAMPLE |
@@ -30,7 +31,8 @@ export const FLAGS_KNOWN: u32 =
   FLAG_INTERVALS |
   FLAG_REPLICA |
   FLAG_RULE_RESULTS |
-  FLAG_FIRST_ROWS;
+  FLAG_FIRST_ROWS |
+  FLAG_CLAIMS;
 
 export const HEADER_BYTES: u32 = 20;
 export const CRC_BYTES: u32 = 4;

@@ -57,7 +57,7 @@ export const OTLP_LIMITS = {
     yaml: "limits.otel_distinct_series_enabled",
     flag: "distributor.otel-distinct-series-enabled",
     default: true,
-    doc: "Keep OTLP streams apart that would share a series: derive a missing `instance`, and add `otel_start_time` and `exported_*` ([OpenTelemetry](../send/opentelemetry.md#labels)). Prometheus and Mimir do not.",
+    doc: "Keep OTLP streams apart that would share a series: derive a missing `instance`, tell processes apart by their start times, and add `exported_*` ([OpenTelemetry](../send/opentelemetry.md#labels)). Prometheus and Mimir do not.",
   }),
   otelPromoteScopeMetadata: bool({
     yaml: "limits.otel_promote_scope_metadata",
@@ -75,12 +75,12 @@ export const OTLP_LIMITS = {
     yaml: "limits.otel_convert_deltas_to_cumulative",
     flag: "distributor.otel-convert-deltas-to-cumulative",
     default: true,
-    doc: "Add up OTLP sums and histograms with delta temporality and store their totals, instead of rejecting them ([OpenTelemetry](../send/opentelemetry.md#deltas)).",
+    doc: "Accept OTLP sums and histograms with delta temporality, which `rate` and `increase` then add up ([OpenTelemetry](../send/opentelemetry.md#deltas)).",
   }),
   otelNativeDeltaIngestion: bool({
     yaml: "limits.otel_native_delta_ingestion",
     flag: "distributor.otel-native-delta-ingestion",
     default: false,
-    doc: "Store OTLP metrics with delta temporality as they are. Query them with `sum_over_time`, not `rate`. Takes precedence over `otel_convert_deltas_to_cumulative`.",
+    doc: "Store OTLP metrics with delta temporality as gauges, without their starts. Query them with `sum_over_time`, not `rate`. Takes precedence over `otel_convert_deltas_to_cumulative`.",
   }),
 };

@@ -10,8 +10,10 @@ import {
 import { asFailoverFrame, encodePushFrame } from "../../wire/push-frame.ts";
 import type { Appender } from "../../write/appender.ts";
 import { renumbered, resendUnknown, type WriteBatch } from "../../write/batch.ts";
+import { isLostClaim, lostClaims, lostRows } from "../../write/claims.ts";
 import type { AppenderMetrics } from "../../write/metrics.ts";
 import { ofRows } from "../../write/rows.ts";
+import { hasCapability } from "../capabilities.ts";
 import { planRecentReads } from "../peer-samples.ts";
 import { type Calls, type QuorumWriterDependencies, writeToQuorum } from "../write.ts";
 import { type FrameKind, PushJoiner } from "./joiner.ts";
@@ -61,11 +63,14 @@ export class ReplicatedAppender implements Appender {
       },
       this.#deps,
     );
-    if (refusal === undefined && !batch.isFailover) return [];
+    if (refusal === undefined && !batch.isFailover && !batch.isClaim) return [];
     const all = responses.map(({ target, response }) => ({ ...target, rejected: response }));
-    if (refusal === undefined) return gapsOfQuorum(all, plan, batch);
-    const decisive = withoutRoom(all, plan) ?? refusal;
-    return isUniform(plan) ? decisive : mergeRejections(decisive, all);
+    if (batch.isClaim) {
+      const others = all.map((one) => ({ ...one, rejected: one.rejected.filter(isNoLostClaim) }));
+      const refused = refusal ? refusalOf(others, plan, refusal.filter(isNoLostClaim)) : [];
+      return [...refused, ...lostClaimsOfQuorum(all, plan, batch)];
+    }
+    return refusal ? refusalOf(all, plan, refusal) : gapsOfQuorum(all, plan, batch);
   }
 
   #calls(
@@ -85,7 +90,8 @@ export class ReplicatedAppender implements Appender {
     const send = async (target: Target, isAwaited: () => boolean): Promise<Rejections> => {
       const { member, rows } = target;
       const shared = ready?.get(target);
-      const sent = shared ? await shared : batch;
+      const isTooOld = batch.isClaim && !hasCapability(member, "points");
+      const sent = shared ? await shared : isTooOld ? { ...batch, isClaim: false } : batch;
       const push = (frame: Uint8Array, hashes: Uint16Array | undefined): Promise<PushResponse> => {
         metrics.sentBytes.inc(frame.length);
         const flagged = batch.isFailover ? asFailoverFrame(frame, hashes) : frame;
@@ -112,7 +118,9 @@ export class ReplicatedAppender implements Appender {
       plan,
       send,
       // After a failover, an ingester with a gap may only have missed what the others have there.
-      isRefusal: (rejected) => rejected.some((one) => !(batch.isFailover && isGap(one))),
+      isRefusal: (rejected) =>
+        rejected.some((one) => isNoLostClaim(one) && !(batch.isFailover && isGap(one))),
+      ...(batch.isClaim && { isContested: (rejected) => rejected.some(isLostClaim) }),
       refusalWaitMs: REFUSAL_WAIT_MS,
     };
   }
@@ -147,10 +155,44 @@ export class ReplicatedAppender implements Appender {
  */
 function mayBeOvertaken(batch: WriteBatch, limits: Limits, nowMs: number): boolean {
   const windowMs = limits.outOfOrderTimeWindowMs;
-  if (batch.isFailover || windowMs < WAITING_WINDOW_MS_MIN) return false;
+  // A claim that waits could lose on this replica although it has won on the others.
+  if (batch.isFailover || batch.isClaim || windowMs < WAITING_WINDOW_MS_MIN) return false;
   const fromMs = BigInt(Math.floor(nowMs - windowMs / 2));
   for (const timeMs of batch.timestampsMs) if (timeMs < fromMs) return false;
   return true;
+}
+
+function refusalOf(
+  all: readonly ReplicaRejections[],
+  plan: ReplicaPlan,
+  refusal: Rejections,
+): Rejections {
+  const decisive = withoutRoom(all, plan) ?? refusal;
+  return isUniform(plan) ? decisive : mergeRejections(decisive, all);
+}
+
+function isNoLostClaim(rejected: RejectedSamples): boolean {
+  return !isLostClaim(rejected);
+}
+
+/** A claim has won if a quorum has stored it, so a timestamp has at most one winner. */
+function lostClaimsOfQuorum(
+  all: readonly (ReplicaRejections & Target)[],
+  { minSuccess }: ReplicaPlan,
+  batch: WriteBatch,
+): Rejections {
+  const lostBy = all.map(({ rejected }) => new Set(lostRows(rejected)));
+  const contested = lostBy.reduce((rows, own) => rows.union(own), new Set<number>());
+  if (contested.size === 0) return [];
+  const votes = batch.tokens.map(() => 0);
+  for (const [at, { rows }] of all.entries()) {
+    for (const row of rows ?? votes.keys())
+      if (!lostBy[at]?.has(row)) votes[row] = (votes[row] ?? 0) + 1;
+  }
+  return lostClaims(
+    batch,
+    [...contested].filter((row) => (votes[row] ?? 0) < minSuccess),
+  );
 }
 
 /** Whether all replicas get the same rows. */

@@ -1,21 +1,16 @@
-/** The call with which a distributor forwards an OTLP request to the owner of its deltas. */
+/** While distributors of release 0.5.0 run, one of them stores a tenant's OTLP requests, and the others pass them on with this call. */
 import * as z from "zod";
 import type { Calls } from "../http/call.ts";
 import { jsonResponse } from "../http/codecs.ts";
 import { parsed } from "../http/messages.ts";
 
-export interface DeltaOwner {
+export interface OtlpOwner {
   export(request: ForwardedExport, signal?: AbortSignal): Promise<ExportResult>;
 }
 
 const exportHead = z.object({
   encoding: z.enum(["protobuf", "json"]),
   compression: z.enum(["identity", "gzip", "zstd", "lz4"]),
-  /** Only a member with the capability "origins" reads them. */
-  extraLabels: z
-    .array(z.tuple([z.string(), z.string()]).readonly())
-    .readonly()
-    .optional(),
 });
 
 /** A request as its client sent it. */
@@ -33,7 +28,7 @@ const exportResult = z.object({
 
 export type ExportResult = z.infer<typeof exportResult>;
 
-export function otlpCalls(timeoutMs: number): Calls<DeltaOwner> {
+export function otlpCalls(timeoutMs: number): Calls<OtlpOwner> {
   return {
     export: {
       path: "distributor/otlp",
@@ -42,8 +37,8 @@ export function otlpCalls(timeoutMs: number): Calls<DeltaOwner> {
       responseMaxBytes: 2 ** 20,
       request: {
         forTenant: true,
-        encode: ([{ tenant, bytes, encoding, compression, extraLabels }, signal]) => {
-          const head = Buffer.from(`${JSON.stringify({ encoding, compression, extraLabels })}\n`);
+        encode: ([{ tenant, bytes, encoding, compression }, signal]) => {
+          const head = Buffer.from(`${JSON.stringify({ encoding, compression })}\n`);
           return { tenant, body: Buffer.concat([head, bytes]), signal };
         },
         decode: ({ tenant, body, signal }) => {

@@ -3,11 +3,11 @@ import protobuf from "protobufjs";
 import { encodeOtlp } from "../../../e2e/harness/otlp.ts";
 import { defaultConfig } from "../../../src/config/defaults.ts";
 import { translate } from "../../../src/distributor/otlp/translate.ts";
-import type { OtlpLimits } from "../../../src/model/limits.ts";
+import type { Limits } from "../../../src/model/limits.ts";
 import { decodeHistogram } from "../../../src/wire/histogram.ts";
 import { finish } from "../../testkit/otlp.ts";
 
-export const DEFAULTS: OtlpLimits = defaultConfig().limits;
+export const DEFAULTS: Limits = defaultConfig().limits;
 
 /** Sample values as bits, to see staleness markers. */
 const WRITE_REQUEST = protobuf
@@ -46,7 +46,7 @@ function valueText(bits: bigint): string {
 }
 
 export function optionsOf(
-  limits: Partial<OtlpLimits>,
+  limits: Partial<Limits>,
   bytesMax = 2 ** 24,
 ): Parameters<typeof translate>[1] {
   return {
@@ -57,7 +57,7 @@ export function optionsOf(
   };
 }
 
-export function run(resources: readonly object[], limits: Partial<OtlpLimits> = {}) {
+export function run(resources: readonly object[], limits: Partial<Limits> = {}) {
   const translation = finish(
     translate(encodeOtlp({ resourceMetrics: resources }), optionsOf(limits)),
   );

@@ -99,15 +99,52 @@ test("a missing instance comes from the pod, container or host, the pid, and a h
   assert.notEqual(other, first);
 });
 
-test("the start time is a label only of totals from an SDK that does not name its process", () => {
-  const point = { asInt: 1, startTimeUnixNano: nanos(T - 5) };
-  const lines = (resource: Attributes): string[] =>
-    run([resourceMetrics(resource, [of("sum", point), gauge("g", point)])]).lines.slice(0, 2);
+test("attributes that describe a pod, container or process are no part of its instance", () => {
+  const instanceOf = (resource: Attributes): string | undefined =>
+    run([resourceMetrics(resource, [gauge("m", {})])]).lines[0]?.match(/instance=(\S+)/)?.[1];
   const sdk = { "telemetry.sdk.name": "opentelemetry" };
-  assert.deepEqual(lines(sdk), [`m otel_start_time=${T - 5} 1`, "g 1"]);
-  assert.deepEqual(lines({}), ["m 1", "g 1"]);
-  assert.equal(lines({ ...sdk, "service.instance.id": "i" })[0], "m instance=i 1");
-  assert.equal(lines({ ...sdk, "host.name": "h", "process.pid": "1" })[0], "m instance=h:1 1");
+  const described = { "k8s.deployment.name": "d", "os.type": "linux", "service.version": "2" };
+  for (const [named, expected] of [
+    [{ "k8s.pod.name": "p" }, "p"],
+    [{ "container.id": "c" }, "c"],
+    [{ "host.name": "h", "process.pid": "7" }, "h:7"],
+  ] as const) {
+    assert.equal(instanceOf({ ...named, ...described }), expected);
+    assert.equal(instanceOf({ ...named, ...described, ...sdk, team: "a" }), expected);
+    for (const key of ["postgresql.table.name", "k8s.volume.name", "deployment.environment.name"])
+      assert.notEqual(instanceOf({ ...named, [key]: "a" }), instanceOf({ ...named, [key]: "b" }));
+  }
+  for (const key of ["__replica__", "prometheus.replica"])
+    assert.equal(instanceOf({ db: "a", [key]: "1" }), instanceOf({ db: "a" }));
+});
+
+test("only an SDK that does not name its process has start samples for its totals and gauges", () => {
+  const point = { asInt: 1, startTimeUnixNano: nanos(T - 5) };
+  const labels = (resource: Attributes): string[] =>
+    run([resourceMetrics(resource, [of("sum", point), gauge("g", point)])])
+      .series.map((one) => labelText(one.labels))
+      .filter((text) => !text.startsWith("target_info"));
+  const sdk = { "telemetry.sdk.name": "opentelemetry" };
+  assert.deepEqual(
+    labels(sdk),
+    ["m", "g"].flatMap((name) => [`${name} __otlp__=shared`, `${name} __otlp__=shared-starts`]),
+  );
+  assert.deepEqual(labels({}), ["m", "g"]);
+  assert.equal(labels({ ...sdk, "service.instance.id": "i" })[0], "m instance=i");
+  assert.equal(labels({ ...sdk, "host.name": "h", "process.pid": "1" })[0], "m instance=h:1");
+});
+
+test("no attribute can set the hidden label", () => {
+  const hidden = { __otlp__: "deltas" };
+  const scope = { attributes: attributes(hidden) };
+  const { lines, omissions } = run([
+    resourceMetrics({}, [gauge("own", { attributes: attributes(hidden) })]),
+    resourceMetrics({ "service.name": "s", "..otlp..": "deltas" }, [gauge("resource", {})]),
+    { scopeMetrics: [{ scope, metrics: [gauge("scope", {})] }] },
+  ]);
+  assert.deepEqual(lines, ["scope otel_scope___otlp__=deltas 1"]);
+  assert.equal(omissions[0]?.points, 2);
+  assert.match(omissions[0].text, /"own".*__otlp__, which is reserved/);
 });
 
 test("a resource that comes twice has one target_info, in order of time", () => {

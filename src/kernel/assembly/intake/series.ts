@@ -67,7 +67,7 @@ import {
   REQUEST_SERIES,
   SERIES_WITH_DUPLICATES,
   START_TIMES,
-  SUMMED_BYTES,
+  START_AGE_MAX_MS,
   TENANT_NAME_BYTES,
   TENANT_NUMBER,
   TIME_MAX,
@@ -95,9 +95,6 @@ const TYPE_UNKNOWN: u32 = 0;
 const TYPE_COUNTER: u32 = 1;
 const TYPE_HISTOGRAM: u32 = 3;
 const TYPE_SUMMARY: u32 = 5;
-
-/** No head takes a sample in order that is more than an hour older than the next. */
-const START_AGE_MAX_MS: i64 = 3_600_000;
 
 export let tenantName: usize = 0;
 export let wanted: usize = 0;
@@ -391,7 +388,7 @@ export function finishSeries(rawLow: u64, rawHigh: u64, found: usize, labelsAt: 
   if (hasPairs) appendHaPair(haPair);
   if (hasOrigins) {
     const origin = entry != 0 ? load<u32>(entry, 40) >> 8 : seriesOrigin();
-    putOrigin(rowCount, <u32>(seriesAt - decodedAt) < setting(SUMMED_BYTES) ? 0 : origin);
+    putOrigin(rowCount, origin);
   }
   if (hasOtlpParts) putStartRow(rowCount, isStarts);
   if (hasHistograms) appendMessages(count);
