@@ -76,3 +76,15 @@ test("series that differ only in the label that extra_label replaces are not mer
   const answer = await send({ ...write, labels: { team: "y" }, timeMs: nowMs + 1 });
   assert.match(answer, /^400 .*extra_label team would merge/);
 });
+
+test("no protocol takes a series with a hidden label [slow]", async (t) => {
+  const { nowMs, send, query } = await startWrites(t, 1);
+  const write = { name: "m_total", timeMs: nowMs, value: 1 };
+  for (const protocol of PROTOCOLS) {
+    for (const name of ["__revision__", "__otlp__"]) {
+      const answer = await send({ ...write, protocol, labels: { [name]: "1" } });
+      assert.match(answer, /reserve/, `${protocol} ${name}`);
+    }
+  }
+  assert.deepEqual(await query("m_total", nowMs), []);
+});

@@ -77,3 +77,12 @@ test("marks of earlier releases and of other programs", () => {
   });
   assert.deepEqual(causeOf("source of compacted block"), { reason: "request" });
 });
+
+test("the counts of revisions and starts in meta.json", () => {
+  const url = new URL("../../docs/internals/formats/hidden-labels.md", import.meta.url);
+  const [, stats = ""] = /```json\n(.*?)```/s.exec(readFileSync(url, "utf8")) ?? [];
+  const json = { ...JSON.parse(META), stats: JSON.parse(stats) };
+  const meta = parseBlockMeta(text(JSON.stringify(json)), "meta.json");
+  assert.deepEqual([meta.stats.numUncountedSeries, meta.stats.numUncountedSamples], [1, 2]);
+  assert.deepEqual(parsed(formatBlockMeta(meta)), json);
+});

@@ -158,3 +158,10 @@ test("a smaller share of the ring evicts no exemplar, and repair copies metadata
   for (const one of [old, added])
     assert.deepEqual([(await one.exemplars("t")).length, (await one.metadata("t")).length], [4, 4]);
 });
+
+test("the exemplars of an OTLP part belong to its series, and no selector sees the hidden label", async () => {
+  const fixture = await ExemplarMetadataFixture.start(1);
+  await fixture.push("t", [exemplar("m", NOW_MS, {}, { __otlp__: "deltas" })]);
+  assert.deepEqual(await fixture.exemplars("t", 'm{__otlp__=""}'), ["m 0 {}"]);
+  assert.deepEqual(await fixture.exemplars("t", '{__otlp__="deltas"}'), []);
+});

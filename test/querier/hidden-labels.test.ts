@@ -125,3 +125,15 @@ test("the ruler reads each revision as it is stored", async () => {
   const set = await api.component.querier.storedSeries("t", request, SIGNAL);
   assert.deepEqual(decodeSeries(set), STORED.slice(0, 4));
 });
+
+test("a label policy permits all parts of a series, or none", async () => {
+  await using api = queryFixture([new Source({ t: STORED })]);
+  const window = { startMs: NOW_MS, endMs: NOW_MS, stepMs: 0 };
+  const request = { ...window, query: "sum(r)", limit: 0, lookbackMs: undefined, timeoutMs: undefined };
+  const permitted = async (value: string): Promise<unknown> => {
+    const policy = [[[{ name: "__revision__", type: "=", value }]]] as const;
+    const { body } = await api.component.querier.query("t", { ...request, policy }, SIGNAL);
+    return JSON.parse(Buffer.from(body).toString()).result[0]?.value[1];
+  };
+  assert.deepEqual([await permitted(""), await permitted("9")], ["181", undefined]);
+});

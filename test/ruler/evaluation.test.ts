@@ -309,6 +309,16 @@ test("limits turn kinds of rules off and slow groups down while they run", async
   );
 });
 
+test("a result with a hidden label fails its rule", async () => {
+  const world = await started();
+  world.scripts.set("up", () => [sample({ __revision__: "9" })]);
+  await world.put([{ record: "r", expr: "up" }]);
+  await world.until(10);
+  assert.deepEqual([...world.written.keys()], []);
+  const lastError = (await world.status())[0]?.rules[0]?.lastError;
+  assert.match(lastError ?? "", /reserves the label __revision__/);
+});
+
 test("a series beyond the tenant's limits fails its rule, and the others are stored", async () => {
   const world = await started();
   world.scripts.set("up", () => [sample({ a: "x".repeat(70_000) }), sample({ a: "short" })]);

@@ -381,7 +381,11 @@ export class Importer {
     // A changed retention or a later run may let the others in, and a loss must be reported again.
     const isFinal = tally.expired + tally.misdated + losses.length === 0;
     return lastUlid !== undefined && isFinal
-      ? { lastUlid, tally, probes: probes.slice(-1) }
+      ? {
+          lastUlid,
+          tally,
+          probes: probes.filter(({ times }, at) => times.length === 0 || at === probes.length - 1),
+        }
       : undefined;
   }
 }

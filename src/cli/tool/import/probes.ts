@@ -1,7 +1,8 @@
 /** The samples of an uploaded block that the import reads back at its end. */
 import { isUtf8 } from "node:buffer";
-import type { Label, Labels } from "../../../model/labels.ts";
+import { type Label, type Labels, labelValue, METRIC_NAME } from "../../../model/labels.ts";
 import type { EncodedSeriesSet } from "../../../storage/encoded-series.ts";
+import { partOf } from "../../../storage/hidden-parts.ts";
 import { rankAt, SampleCodec } from "../../../tsdb/block/sample-codec.ts";
 import { chunksOf } from "../../../tsdb/block/series-chunks.ts";
 
@@ -9,7 +10,10 @@ const ALL_TIME = { minTimeMs: -Infinity, maxTimeMs: Infinity };
 const PROBES_IN_FIRST_BATCH = 8;
 const SAMPLES_PER_PROBE_MAX = 120;
 
-/** One chunk of one series, without stale markers, which queries do not return. */
+/**
+ * One chunk of one series, without stale markers, which queries do not return. A probe without times says that its metric has series with
+ * hidden labels: queries join those, so they do not return that metric as it is stored.
+ */
 export interface Probe {
   readonly labels: Labels;
   readonly times: readonly number[];
@@ -21,12 +25,19 @@ export interface Probe {
 export class ProbePicker {
   readonly #codec = new SampleCodec();
   readonly #encodings = new Set<number>();
+  readonly #joined = new Map<string, Probe>();
   #probes: Probe[] = [];
 
   add(set: EncodedSeriesSet): void {
     const wanted = this.#probes.length === 0 ? PROBES_IN_FIRST_BATCH : 1;
     const stride = Math.ceil(set.seriesCount / wanted);
     for (let series = 0; series < set.seriesCount; series++) {
+      const { revision, otlp } = partOf(set, series);
+      if (revision > 0 || otlp !== "") {
+        const labels = queryableLabels(set, series) ?? [];
+        this.#joined.set(labelValue(labels, METRIC_NAME), { labels, times: [], values: [] });
+        continue;
+      }
       const first = set.chunkOffsets[series] as number;
       const count = (set.chunkOffsets[series + 1] as number) - first;
       const isDue = (set.seriesCount - 1 - series) % stride === 0;
@@ -41,8 +52,9 @@ export class ProbePicker {
 
   /** Ends a block. */
   take(): Probe[] {
-    const probes = this.#probes;
+    const probes = [...this.#joined.values(), ...this.#probes];
     this.#probes = [];
+    this.#joined.clear();
     this.#encodings.clear();
     return probes;
   }

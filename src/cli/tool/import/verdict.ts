@@ -3,6 +3,7 @@
  * and queries return what was stored.
  */
 import { secondText } from "../../../base/time-text.ts";
+import { labelValue, METRIC_NAME } from "../../../model/labels.ts";
 import { formatNumberOf } from "../../../ui/format.ts";
 import { type CommandMachine, EXIT, type ExitCode } from "../../command.ts";
 import type { Probe } from "./probes.ts";
@@ -28,6 +29,8 @@ export class Verdict {
   readonly #tally = emptyTally();
   readonly #skipped = new Map<string, number>();
   readonly #losses: string[] = [];
+  /** These metrics have series with hidden labels, in any of the blocks. */
+  readonly #joined = new Set<string>();
   #probes: Probe[] = [];
   #probesSeen = 0;
   #stride = 1;
@@ -44,6 +47,10 @@ export class Verdict {
   add(tally: Partial<Tally>, probes: readonly Probe[] = []): void {
     addTally(this.#tally, { ...emptyTally(), ...tally });
     for (const probe of probes) {
+      if (probe.times.length === 0) {
+        this.#joined.add(labelValue(probe.labels, METRIC_NAME));
+        continue;
+      }
       if (this.#probesSeen++ % this.#stride === 0) this.#probes.push(probe);
       if (this.#probes.length <= PROBES_MAX) continue;
       this.#probes = this.#probes.filter((_, i) => i % 2 === 0);
@@ -142,13 +149,20 @@ export class Verdict {
   async #readBack({ queries, limits }: Target): Promise<"done" | "skipped" | "failed"> {
     const { out, err, clock } = this.#machine;
     const fromMs = (): number => (limits ? queryableSinceMs(limits, clock.nowMs()) : -Infinity);
-    const read = await readBack(queries, this.#probes, fromMs, this.#machine);
+    const probes = this.#probes.filter(
+      ({ labels }) => !this.#joined.has(labelValue(labels, METRIC_NAME)),
+    );
+    const read = await readBack(queries, probes, fromMs, this.#machine);
     if ("problem" in read) {
       err(`Queries do not return what was imported: ${read.problem}. Keep the source.`);
       return "failed";
     }
     if (read.samples === 0) {
-      err("warning: retention or max_query_lookback keeps queries from the imported samples");
+      err(
+        probes.length === 0 && this.#joined.size > 0
+          ? "warning: nothing was read back, because queries join the imported series with their corrections or start times"
+          : "warning: retention or max_query_lookback keeps queries from the imported samples",
+      );
       return "skipped";
     }
     out(

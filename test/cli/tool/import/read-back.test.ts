@@ -104,3 +104,16 @@ test("a dry run fails where the import would", async () => {
   assert.match((await rig.run(spared, "--dry-run")).text, /the tenant is being deleted/);
   assert.equal((await rig.stored()).metas.length, 1);
 });
+
+test("a metric with revisions is imported, and is not expected back as it is stored", async () => {
+  const rig = new Rig();
+  const timeMs = NOW_MS - DAY_MS;
+  await rig.block(1, [
+    [{ __name__: "a" }, [[timeMs, 1]]],
+    [{ __name__: "r" }, [[timeMs, 90]]],
+  ]);
+  await rig.block(2, [[{ __name__: "r", __revision__: "1" }, [[timeMs, 180]]]]);
+  const { code, text } = await rig.run("data");
+  assert.equal(code, 0, text);
+  assert.match(text, /Queries return the 1 samples .*\nThe counts match\.$/);
+});
