@@ -53,6 +53,8 @@ export interface SidecarDependencies extends SourceIdDependencies {
 const PROMETHEUS_TIMEOUT_MS = 10_000;
 /** Until Prometheus has answered once. */
 const RETRY_MS = 1_000;
+/** This is less than remote write's batch delay and the rules' offset, so a new series is not seen later than a pushed one. */
+const NAMES_POLL_MS = 2_000;
 /** Queries do not wait longer for a bucket that is slow to confirm the labels. */
 const CLAIM_WAIT_MS = 5_000;
 const LEASE_INTERVALS = 4;
@@ -189,7 +191,8 @@ export class Sidecar {
     const renew = every(clock, this.#options.shipIntervalMs, async () => {
       if (this.#isUploading) await quietly(this.#refresh());
     });
-    this.#timers.push(retry, renew, every(clock, this.#options.shipIntervalMs, ship));
+    const names = every(clock, NAMES_POLL_MS, () => quietly(this.#watchNames()));
+    this.#timers.push(retry, renew, names, every(clock, this.#options.shipIntervalMs, ship));
     const entering = quietly(this.entered());
     void ship();
     await entering;
@@ -277,6 +280,17 @@ export class Sidecar {
     // Before its first scrape, a Prometheus cannot say which names its series have.
     labelled.sharedNames =
       stored.length === 0 ? names : names.filter((name) => stored.includes(name));
+  }
+
+  /** Brings the ring up to date as soon as a recent series has a label with the name of an external one. */
+  async #watchNames(): Promise<void> {
+    const { labels = {}, sharedNames = [] } = this.#source ?? {};
+    const unshared = Object.keys(labels).filter((name) => !sharedNames.includes(name));
+    if (unshared.length === 0) return;
+    const minTimeMs = this.#deps.clock.nowMs() - this.#options.shipIntervalMs;
+    const recent = { matcherSets: [], minTimeMs, maxTimeMs: Infinity, limit: 0 };
+    const stored = await this.#prometheus.labelNames(recent);
+    if (unshared.some((name) => stored.includes(name))) await this.#refresh();
   }
 
   /** Without an answer the last standing holds for queries. An upload asks again, and needs one. */

@@ -380,3 +380,18 @@ test("queriers skip a sidecar only by labels that none of its series has", async
   assert.deepEqual([isRead("site"), isRead("replica")], [true, false]);
   await sidecar.stop();
 });
+
+test("the ring learns within two seconds that a series has a label with an external name", async () => {
+  const { newSidecar, prometheus, published, clock } = newFixture();
+  const sidecar = newSidecar();
+  await sidecar.start();
+  await clock.advance(5_000);
+  const count = published.length;
+  await clock.advance(10_000);
+  assert.equal(published.length, count);
+  assert.equal(published.at(-1)?.sharedNames, undefined);
+  prometheus.labelNames = ["__name__", "site"];
+  await clock.advance(2_000);
+  assert.deepEqual(published.at(-1)?.sharedNames, ["site"]);
+  await sidecar.stop();
+});
