@@ -4,7 +4,8 @@
  */
 import { execFileSync, spawnSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
-import { availableParallelism } from "node:os";
+import { availableParallelism, getPriority, setPriority } from "node:os";
+import { BACKGROUND_NICENESS } from "../src/sys/thread-priority.ts";
 import { formatTimes, readTimes } from "../test/testkit/file-times.ts";
 import { parseWords, refuse, runFiles } from "../test/testkit/run-files.ts";
 import { ALL_FILES, changedSince, select } from "./areas.ts";
@@ -37,6 +38,8 @@ else {
   const files = half === undefined ? wanted : halves(wanted, recorded)[half === "1" ? 0 : 1];
   // After an edit, hundreds of processes would start from the sources, at twice the CPU.
   execFileSync(process.execPath, ["tools/build-dist.ts"], { stdio: "inherit" });
+  // Otherwise a server's background threads would yield to the servers of all other files, and its test would wait for minutes.
+  setPriority(Math.max(getPriority(), BACKGROUND_NICENESS));
   const times = [];
   for (const [name, some] of passes(files, recorded)) {
     const options = {
