@@ -65,8 +65,8 @@ test("a point and its start count as one sample, whether stored or refused", asy
   const { distributor, ingester, setLimits, metric } = newFixture();
   setLimits({ ingestionRate: 1, ingestionBurstSize: 2, maxLabelValueLength: 3 });
   const reason = "sample-timestamp-too-old";
-  ingester.reject = () =>
-    [2, 3].map((seriesIndex) => ({ reason, seriesIndex, count: 1, timestampMs: NOW }) as const);
+  // Starts and values arrive apart, and the old point is the second of each.
+  ingester.reject = () => [{ reason, seriesIndex: 1, count: 1, timestampMs: NOW }];
   const body = writeBody(...point("a"), ...point("old"), ...point("too_long"));
   const { storedSamples, refusals } = await distributor.push("t", body, OF_OTLP);
   assert.equal(storedSamples, 1);

@@ -46,7 +46,7 @@ async function instant(api: QueryFixture, query: string, tenant?: string): Promi
   );
 }
 
-test("a query sees one series with its highest revisions, and only its first read is repeated", async () => {
+test("a query sees one series with its highest revisions, and only its first read is repeated [slow]", async () => {
   const source = new Source({ t: STORED, u: STORED });
   await using api = queryFixture([source]);
   assert.deepEqual(await instant(api, "sum(r)"), [[{}, "181"]]);
@@ -70,7 +70,7 @@ test("to a matcher, no series has a hidden label", async () => {
   }
 });
 
-test("lists of series and labels, and /federate, show each series once", async () => {
+test("lists of series and labels, and /federate, show each series once [slow]", async () => {
   await using api = queryFixture([new Source({ t: STORED })]);
   const data = async (path: string): Promise<unknown> =>
     (await api.get(`${path}&${RANGE}`)).body.data;
@@ -91,7 +91,7 @@ test("lists of series and labels, and /federate, show each series once", async (
   );
 });
 
-test("the limit on fetched series counts a series once", async () => {
+test("the limit on fetched series counts a series once [slow]", async () => {
   await using api = queryFixture([new Source({ t: STORED })]);
   api.setLimits({ maxFetchedSeriesPerQuery: 2 });
   assert.deepEqual(await instant(api, "sum(r)"), [[{}, "181"]]);
@@ -129,7 +129,13 @@ test("the ruler reads each revision as it is stored", async () => {
 test("a label policy permits all parts of a series, or none", async () => {
   await using api = queryFixture([new Source({ t: STORED })]);
   const window = { startMs: NOW_MS, endMs: NOW_MS, stepMs: 0 };
-  const request = { ...window, query: "sum(r)", limit: 0, lookbackMs: undefined, timeoutMs: undefined };
+  const request = {
+    ...window,
+    query: "sum(r)",
+    limit: 0,
+    lookbackMs: undefined,
+    timeoutMs: undefined,
+  };
   const permitted = async (value: string): Promise<unknown> => {
     const policy = [[[{ name: "__revision__", type: "=", value }]]] as const;
     const { body } = await api.component.querier.query("t", { ...request, policy }, SIGNAL);

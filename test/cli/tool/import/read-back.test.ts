@@ -105,7 +105,7 @@ test("a dry run fails where the import would", async () => {
   assert.equal((await rig.stored()).metas.length, 1);
 });
 
-test("a metric with revisions is imported, and is not expected back as it is stored", async () => {
+test("a metric with revisions is imported, and is not expected back as it is stored [slow]", async () => {
   const rig = new Rig();
   const timeMs = NOW_MS - DAY_MS;
   await rig.block(1, [
