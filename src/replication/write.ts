@@ -41,9 +41,9 @@ export interface Calls<Response> {
   readonly send: (target: Target, isAwaited: () => boolean) => Promise<Response>;
   /** Whether the replica rejected data by the client's fault. Absent: every response is a success. */
   readonly isRefusal?: (response: Response) => boolean;
-  /** Whether the other responses are wanted too, although this one counts as a success. */
-  readonly isContested?: (response: Response) => boolean;
-  /** How long a refused or contested write waits for the remaining responses. */
+  /** Whether these responses leave something open although they are a quorum. The write then waits for more, until its timeout. */
+  readonly isUndecided?: (responses: QuorumResult<Response>["responses"]) => boolean;
+  /** How long a refused write waits for the remaining responses. */
   readonly refusalWaitMs?: number;
 }
 
@@ -94,7 +94,7 @@ export async function writeToQuorum<Response>(
 
 /** Makes the calls once. Settles as soon as the outcome is certain (ring/quorum.ts), while other calls may be in flight. */
 export function awaitQuorum<Response>(
-  { plan, send, isRefusal, isContested, refusalWaitMs = 0 }: Calls<Response>,
+  { plan, send, isRefusal, isUndecided, refusalWaitMs = 0 }: Calls<Response>,
   clock: Clock,
   { timeoutMs, failed = (_, cause) => cause }: Supervision = {},
 ): Promise<QuorumResult<Response>> {
@@ -113,15 +113,14 @@ export function awaitQuorum<Response>(
     if (pending.size === 0) timeout?.cancel();
     if (isSettled) return;
     const { verdict } = quorum;
-    const end = (refusal?: Response): void => {
+    if (verdict.outcome === "stored") {
+      if (pending.size === 0 || !isUndecided?.(responses)) finish();
+    } else if (verdict.outcome === "failed") reject(verdict.cause);
+    else if (verdict.outcome === "refused") {
+      const refusal = verdict.cause as Response;
       if (pending.size === 0 || refusalWaitMs === 0) finish(refusal);
       else refusalTimer ??= clock.after(refusalWaitMs, () => finish(refusal));
-    };
-    if (verdict.outcome === "failed") reject(verdict.cause);
-    else if (verdict.outcome === "refused") end(verdict.cause as Response);
-    else if (verdict.outcome !== "stored") return;
-    else if (isContested && responses.some(({ response }) => isContested(response))) end();
-    else finish();
+    }
   };
   const onResponse = (target: Target, response: Response): void => {
     if (!pending.delete(target)) return;

@@ -1,13 +1,14 @@
 /** Exports of the OpenTelemetry SDK give the same results however they reach a cluster. */
 import assert from "node:assert/strict";
-import { test } from "node:test";
+import { type TestContext, test } from "node:test";
 import type { ResourceMetrics } from "@opentelemetry/sdk-metrics";
 import * as fc from "fast-check";
+import { DELTA, encodeOtlp, nanos, resourceMetrics } from "../../e2e/harness/otlp.ts";
 import { must } from "../../src/base/assert.ts";
 import { MemoryFileSystem } from "../testkit/memory-file-system.ts";
 import { type AppFixture, during } from "./app-fixture.ts";
 import { member, newNetwork } from "./member-fixture.ts";
-import { exportTo, MINUTE_MS, sdkProcess, totalsOf } from "./otlp-sdk-fixture.ts";
+import { exportTo, MINUTE_MS, sdkProcess, sum, totalsOf } from "./otlp-sdk-fixture.ts";
 
 const IDS = ["10.0.0.1", "10.0.0.2", "10.0.0.3"];
 const MINUTES = 6;
@@ -18,7 +19,7 @@ const QUERIES = [
   ...totalsOf("irate", "3m"),
 ];
 
-test("any order, repetition, restart and choice of distributors gives the same results [slow]", async (t) => {
+async function startCluster(t: TestContext) {
   const shared = { ...newNetwork(), join: IDS, explicit: ["memberlist.join_members"] };
   const { clock } = shared;
   const disks = IDS.map(() => new MemoryFileSystem());
@@ -32,7 +33,11 @@ test("any order, repetition, restart and choice of distributors gives the same r
   t.after(() => during(clock, Promise.all(nodes.map(({ app }) => app.stop()))));
   await clock.advance(5_000);
   const nodeAt = (at: number): AppFixture => must(nodes[at], "there are three");
+  return { clock, start, nodeAt };
+}
 
+test("any order, repetition, restart and choice of distributors gives the same results [slow]", async (t) => {
+  const { clock, start, nodeAt } = await startCluster(t);
   // The processes export at the same instants, and the first three share their series.
   let nowMs = clock.nowMs() - 20 * MINUTE_MS;
   const now = t.mock.method(Date, "now", () => nowMs);
@@ -95,4 +100,33 @@ test("any order, repetition, restart and choice of distributors gives the same r
     }),
     { numRuns: 4, endOnFailure: true },
   );
+});
+
+test("150 aligned replicas that export to all members at once count once, also while one is down [slow]", async (t) => {
+  const { clock, nodeAt } = await startCluster(t);
+  const headers = { "x-scope-orgid": "t", "content-type": "application/x-protobuf" };
+  const send = async (endMs: number, nodes: number): Promise<void> => {
+    const times = { startTimeUnixNano: nanos(endMs - MINUTE_MS), timeUnixNano: nanos(endMs) };
+    for (let first = 0; first < 150; first += 30) {
+      const answers = Array.from({ length: 30 }, (_, at) => {
+        const metrics = [sum(DELTA, { ...times, asInt: first + at + 1 })];
+        const payload = encodeOtlp({ resourceMetrics: [resourceMetrics({}, metrics)] });
+        const request = { method: "POST", url: "/otlp/v1/metrics", payload, headers } as const;
+        return nodeAt(at % nodes).server.app.inject(request);
+      });
+      for (const { statusCode, body } of await during(clock, Promise.all(answers)))
+        assert.equal(statusCode + body, "200");
+    }
+  };
+  const total = async (): Promise<number> => {
+    const url = "/prometheus/api/v1/query?query=sum_over_time(m[1h])";
+    const answer = await during(clock, nodeAt(0).server.app.inject({ url, headers }));
+    return Number(answer.json().data.result[0].value[1]);
+  };
+  const endMs = clock.nowMs() - 5 * MINUTE_MS;
+  for (let attempt = 0; attempt < 2; attempt++) await send(endMs, 3);
+  assert.equal(await total(), (150 * 151) / 2);
+  await during(clock, nodeAt(2).app.stop());
+  for (let attempt = 0; attempt < 2; attempt++) await send(endMs + MINUTE_MS, 2);
+  assert.equal(await total(), 150 * 151);
 });

@@ -15,7 +15,12 @@ import type { AppenderMetrics } from "../../write/metrics.ts";
 import { ofRows } from "../../write/rows.ts";
 import { hasCapability } from "../capabilities.ts";
 import { planRecentReads } from "../peer-samples.ts";
-import { type Calls, type QuorumWriterDependencies, writeToQuorum } from "../write.ts";
+import {
+  type Calls,
+  type QuorumResult,
+  type QuorumWriterDependencies,
+  writeToQuorum,
+} from "../write.ts";
 import { type FrameKind, PushJoiner } from "./joiner.ts";
 import { type LastSamplesDependencies, SHARING_MS_MAX, shareLastSamples } from "./last-samples.ts";
 import { mergeRejections, type ReplicaRejections } from "./merge-rejections.ts";
@@ -68,7 +73,7 @@ export class ReplicatedAppender implements Appender {
     if (batch.isClaim) {
       const others = all.map((one) => ({ ...one, rejected: one.rejected.filter(isNoLostClaim) }));
       const refused = refusal ? refusalOf(others, plan, refusal.filter(isNoLostClaim)) : [];
-      return [...refused, ...lostClaimsOfQuorum(all, plan, batch)];
+      return [...refused, ...lostClaims(batch, lostByVotes(responses, plan, batch).lost)];
     }
     return refusal ? refusalOf(all, plan, refusal) : gapsOfQuorum(all, plan, batch);
   }
@@ -120,7 +125,8 @@ export class ReplicatedAppender implements Appender {
       // After a failover, an ingester with a gap may only have missed what the others have there.
       isRefusal: (rejected) =>
         rejected.some((one) => isNoLostClaim(one) && !(batch.isFailover && isGap(one))),
-      ...(batch.isClaim && { isContested: (rejected) => rejected.some(isLostClaim) }),
+      // A claim that moves although it has won would be stored again by a retry.
+      ...(batch.isClaim && { isUndecided: (all) => lostByVotes(all, plan, batch).isUndecided }),
       refusalWaitMs: REFUSAL_WAIT_MS,
     };
   }
@@ -176,23 +182,23 @@ function isNoLostClaim(rejected: RejectedSamples): boolean {
 }
 
 /** A claim has won if a quorum has stored it, so a timestamp has at most one winner. */
-function lostClaimsOfQuorum(
-  all: readonly (ReplicaRejections & Target)[],
+function lostByVotes(
+  responses: QuorumResult<Rejections>["responses"],
   { minSuccess }: ReplicaPlan,
-  batch: WriteBatch,
-): Rejections {
-  const lostBy = all.map(({ rejected }) => new Set(lostRows(rejected)));
-  const contested = lostBy.reduce((rows, own) => rows.union(own), new Set<number>());
-  if (contested.size === 0) return [];
-  const votes = batch.tokens.map(() => 0);
-  for (const [at, { rows }] of all.entries()) {
-    for (const row of rows ?? votes.keys())
-      if (!lostBy[at]?.has(row)) votes[row] = (votes[row] ?? 0) + 1;
-  }
-  return lostClaims(
-    batch,
-    [...contested].filter((row) => (votes[row] ?? 0) < minSuccess),
-  );
+  { tokens }: WriteBatch,
+): { readonly lost: number[]; readonly isUndecided: boolean } {
+  const against = new Map<number, number>();
+  for (const { response } of responses)
+    for (const row of lostRows(response)) against.set(row, (against.get(row) ?? 0) + 1);
+  if (against.size === 0) return { lost: [], isUndecided: false };
+  const votes = tokens.map(() => 0);
+  for (const { target } of responses)
+    for (const row of target.rows ?? votes.keys()) votes[row] = (votes[row] ?? 0) + 1;
+  const lost = [...against].filter(([row, count]) => (votes[row] ?? 0) - count < minSuccess);
+  return {
+    lost: lost.map(([row]) => row),
+    isUndecided: lost.some(([, count]) => count < minSuccess),
+  };
 }
 
 /** Whether all replicas get the same rows. */
