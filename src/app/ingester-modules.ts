@@ -13,6 +13,7 @@ import { ingesterMetrics, shippingMetrics } from "../ingester/metrics.ts";
 import { keptSinceMs } from "../model/retention.ts";
 import { confirmerOf } from "../replication/deletion-confirmations.ts";
 import { DELETION_CALLS, DELETION_LIST_CALLS } from "../rpc/calls/deletions.ts";
+import { ARRIVAL_CALLS } from "../rpc/calls/arrivals.ts";
 import { MARKER_CALLS } from "../rpc/calls/markers.ts";
 import { SENDERS_CALLS } from "../rpc/calls/status.ts";
 import { routesOf } from "../rpc/http/call.ts";
@@ -91,6 +92,7 @@ export const ingesterModules: readonly Module<Parts>[] = [
       });
       rpc.serveIngester(part, () => lifecycler.epochMs);
       rpc.serve(routesOf(MARKER_CALLS, part));
+      rpc.serve(routesOf(ARRIVAL_CALLS, part));
       rpc.serve(routesOf(DELETION_CALLS, confirmerOf(part.localData)));
       rpc.serve(
         routesOf(SENDERS_CALLS, { senders: async (tenant) => part.senderProgress(tenant) }),

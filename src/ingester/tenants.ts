@@ -10,6 +10,7 @@ import type { BucketTrust } from "../blocks/bucket-trust.ts";
 import type { DeletedTenants } from "../blocks/deleted-tenants.ts";
 import type { WalIds } from "../kernel/host/head-exports.ts";
 import { PatternCache } from "../model/compiled-matcher.ts";
+import { ArrivalLog } from "../storage/arrival-log.ts";
 import { LateLog } from "../storage/late-log.ts";
 import type { BlockMeta } from "../tsdb/block/block-meta.ts";
 import { DataRemover, type TenantRemoval } from "../tsdb/data-remover.ts";
@@ -100,6 +101,7 @@ export class Tenants {
   readonly inventory: BlockInventory;
   /** The hours from which samples were removed, or that had samples at the start. Unless the bucket has them, results change without any change to its index. */
   readonly removedHours: LateLog;
+  readonly arrivals: ArrivalLog;
   readonly #options: IngesterOptions;
   readonly #deps: TenantsDependencies;
   /** Compiled regular expressions hold nothing of a tenant's data, so all heads share them. */
@@ -124,6 +126,7 @@ export class Tenants {
     this.inventory = new BlockInventory(options, deps, this.disk);
     this.walPairing = new WalPairing(options, deps);
     this.removedHours = new LateLog(deps.clock);
+    this.arrivals = new ArrivalLog(deps.clock);
     this.#patterns = new PatternCache();
   }
 

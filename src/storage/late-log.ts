@@ -1,6 +1,6 @@
 /** Which hours got samples late, and when: by tenant, for as long as this process runs. */
 import type { Clock } from "../base/clock.ts";
-import type { SampleTimes } from "../kernel/host/head-kernel.ts";
+import type { SampleTimes } from "../kernel/host/accepted-times.ts";
 import type { Limits } from "../model/limits.ts";
 import { HOUR_MS, type LateSamples, lateHours } from "./late-samples.ts";
 

@@ -24,7 +24,7 @@ export interface HeadExports {
   mayFrameGetZero(at: number, length: number): number;
   appendFrameGuardsIntact(): number;
   setSenderTime(time: bigint): void;
-  tellBefore(time: bigint): void;
+  tellBefore(oldTime: bigint, lateTime: bigint): void;
   allowZerosFrom(time: bigint): void;
   limitSeriesPerMetric(seriesMax: number, exemptBytes: number): number;
   setFailover(on: number, hashCount: number, intervalCount: number): number;

@@ -1,4 +1,5 @@
 import * as Report from "../layout/head-report.ts";
+import { type AcceptedTimes, acceptedTimes } from "./accepted-times.ts";
 import { type CutSeries, copyCutSeries } from "./cut-columns.ts";
 import type { HeadExports, HeadKernelOptions, WalIds } from "./head-exports.ts";
 import { type FailoverOptions, setFailover } from "./head-failover.ts";
@@ -50,14 +51,10 @@ export interface AppendOptions extends FramePlace, FailoverOptions {
   readonly outOfOrderWindowMs: number;
   /** Accepted samples before this are told apart as `old`. Absent: none are. */
   readonly oldBeforeMs?: number;
+  /** Accepted samples before this are reported as `late`. */
+  readonly lateBeforeMs?: number;
   /** Start timestamps before this get no zero. */
   readonly zerosFromMs?: number;
-}
-
-/** Both ends are times of samples. */
-export interface SampleTimes {
-  readonly oldestMs: number;
-  readonly newestMs: number;
 }
 
 /** Series [fromRef, toRef). */
@@ -83,17 +80,13 @@ const REASONS = {
 /** Indexed by the kernel's reason number. */
 export const REFUSALS = Object.values(REASONS);
 
-export interface AppendReport {
+export interface AppendReport extends AcceptedTimes {
   readonly acceptedSamples: number;
   readonly duplicateSamples: number;
   readonly outOfOrderSamples: number;
   readonly createdSeries: number;
   /** Memory ran short and part of the batch was left out: log the rest, then fail the push. */
   readonly isFull: boolean;
-  /** Of the accepted samples; -Infinity if there were none. */
-  readonly newestMs: number;
-  /** Of the accepted samples before `oldBeforeMs`; undefined if there were none. */
-  readonly old: SampleTimes | undefined;
   readonly refused: readonly Refusal[];
   /** Counted neither as duplicates nor as refused. */
   readonly unchecked: readonly UncheckedSample[] | undefined;
@@ -287,7 +280,7 @@ export class HeadKernel {
   }
 
   #beginAppend(options: AppendOptions): void {
-    const { oldBeforeMs, zerosFromMs = -Infinity, perMetric } = options;
+    const { oldBeforeMs = -Infinity, lateBeforeMs = -Infinity, zerosFromMs = -Infinity, perMetric } = options;
     setFailover(this.#kernel, this.#memory, options);
     const exempt = perMetric?.exempt.length ? Buffer.from(`${perMetric.exempt.join()},`) : EMPTY;
     const at = this.#kernel.limitSeriesPerMetric(
@@ -298,7 +291,7 @@ export class HeadKernel {
     this.#kernel.limitAllSeries(toUint32(options.fittingMax ?? 0));
     this.#kernel.resetOutput();
     this.#kernel.setSenderTime(toInt64(this.senderTimeMs));
-    this.#kernel.tellBefore(oldBeforeMs === undefined ? INT64_MIN : BigInt(oldBeforeMs));
+    this.#kernel.tellBefore(toInt64(oldBeforeMs), toInt64(lateBeforeMs));
     this.#kernel.allowZerosFrom(zerosFromMs === -Infinity ? INT64_MIN : BigInt(zerosFromMs));
     this.#beginFrames(options);
   }
@@ -319,8 +312,7 @@ export class HeadKernel {
       outOfOrderSamples: view.getUint32(at + Report.OUT_OF_ORDER_STORED, true),
       createdSeries: view.getUint32(at + Report.CREATED_SERIES, true),
       isFull: view.getUint32(at + Report.IS_FULL, true) !== 0,
-      newestMs: fromInt64(view.getBigInt64(at + Report.NEWEST_ACCEPTED, true)),
-      old: oldTimes(view, at),
+      ...acceptedTimes(view, at),
       refused: listedRefusals(kernel, view, REFUSALS) ?? this.#refusals(view, at),
       unchecked: uncheckedSamples(kernel, this.#memory),
       unknownSeries:
@@ -486,13 +478,4 @@ export class HeadKernel {
       next,
     };
   }
-}
-
-function oldTimes(view: DataView, at: number): SampleTimes | undefined {
-  const newest = view.getBigInt64(at + Report.NEWEST_TOLD, true);
-  if (newest === INT64_MIN) return undefined;
-  return {
-    oldestMs: Number(view.getBigInt64(at + Report.OLDEST_TOLD, true)),
-    newestMs: Number(newest),
-  };
 }

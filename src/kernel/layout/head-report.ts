@@ -10,7 +10,11 @@ export const OLDEST_TOLD: usize = 104; // i64, of the accepted samples before `t
 export const NEWEST_TOLD: usize = 112; // i64
 export const IS_FULL: usize = 120; // u32, not 0 if lack of memory cut the batch short
 export const REFUSED_HISTOGRAMS: usize = 128; // u32 per reason
-export const REPORT_BYTES: usize = 148;
+export const OLDEST_ACCEPTED: usize = 152; // i64
+export const NEWEST_LATE: usize = 160; // i64, of the accepted samples that are late
+export const LATE_NAMES: usize = 168; // a filter of their metric names
+export const NAME_FILTER_BITS: u32 = 1024;
+export const REPORT_BYTES: usize = 296;
 
 // A refusal. In the report it starts with the u32 number of samples and describes the first.
 // In the refusal list of a joined frame it starts with the u32 reason and describes one sample.

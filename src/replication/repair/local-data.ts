@@ -3,6 +3,7 @@
 import type { PackedLabels } from "../../model/exemplars-metadata.ts";
 import type { DeletionConfirmer } from "../../rpc/calls/deletions.ts";
 import type { ExemplarPage, ExemplarPageRequest } from "../../rpc/repair.ts";
+import type { ArrivalLog } from "../../storage/arrival-log.ts";
 import type { LateLog } from "../../storage/late-log.ts";
 import type { Block } from "../../tsdb/block/block.ts";
 import type { BlockMeta } from "../../tsdb/block/block-meta.ts";
@@ -41,6 +42,7 @@ export interface LocalData {
     getLive(name: string): Tenant | undefined;
     allLive(): Tenant[];
     mustOpen(name: string): Promise<Tenant>;
+    readonly arrivals: Pick<ArrivalLog, "noteRepair">;
   };
   readonly lateLog: LateLog;
   readonly shipping:

@@ -152,6 +152,7 @@ export class RepairedSampleStore {
       oldBeforeMs(limits.forTenant(name), local.lateLog.nowMs()),
     );
     if (minTimeMs <= newestMs) local.lateLog.note(name, { oldestMs: minTimeMs, newestMs });
+    local.tenants.arrivals.noteRepair(name, { minTimeMs, maxTimeMs });
     mustBeUnchanged();
     metrics.blocks.inc();
     metrics.samples.inc(stats.numSamples);

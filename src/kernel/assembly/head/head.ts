@@ -29,6 +29,7 @@ import { appendHistogram, countMessages, messagesAreValid, parseMessage, recordO
 import { createFromLabels, labelsAreWhole } from "./series-lifecycle";
 import { STALE_SUM, SUM } from "../histogram/record";
 import { placeFirstPairPage, purgePostings } from "./label-index";
+import { noteLate, resetLateNames } from "./late-names";
 import { alloc, hasRoom, leaveGap } from "../base/memory";
 import { limitReached, METRIC_LIMIT, NO_LIMIT } from "./series-limits";
 import { oldestStoredTime } from "./oldest-time";
@@ -43,7 +44,7 @@ import { beginRows, nextRow, openRows, putHistogramRow, putRow, rowRef, rowTime,
 import { appendSample, openChunk } from "../chunk/xor-append";
 import { appendEmptyHistogram, claimZero, holdsZero, isReplaceable, noteRepeatedRow, ZERO_ROWS } from "./zero-samples";
 import {
-  ACCEPTED, CREATED_SERIES, DUPLICATES, IS_FULL, NEWEST_ACCEPTED, NEWEST_TOLD, OLDEST_TOLD, OUT_OF_ORDER_STORED,
+  ACCEPTED, CREATED_SERIES, DUPLICATES, IS_FULL, NEWEST_ACCEPTED, NEWEST_LATE, NEWEST_TOLD, OLDEST_ACCEPTED, OLDEST_TOLD, OUT_OF_ORDER_STORED,
   REASON_DUPLICATE, REASON_METRIC_LIMIT, REASON_OUT_OF_ORDER, REASON_SERIES_LIMIT, REASON_TOO_OLD, REFUSALS, REFUSAL_BYTES,
   REFUSAL_SERIES, REFUSAL_TIME, REFUSED_HISTOGRAMS, REPORT_BYTES,
 } from "../../layout/head-report";
@@ -68,6 +69,8 @@ let lateFloor: i64 = NO_TIME;
 let lateWindow: i64 = 0;
 /** Accepted samples before this are told in the report. */
 let toldBefore: i64 = NO_TIME;
+/** Accepted samples before this are late, and the report has their metric names. */
+let lateBefore: i64 = NO_TIME;
 /** Of the histogram that is being appended. */
 let message: usize = 0;
 let messageLength: usize = 0;
@@ -125,8 +128,9 @@ export function setSenderTime(time: i64): void {
   senderTime = time;
 }
 
-export function tellBefore(time: i64): void {
-  toldBefore = time;
+export function tellBefore(oldTime: i64, lateTime: i64): void {
+  toldBefore = oldTime;
+  lateBefore = lateTime;
 }
 
 function tell(time: i64): void {
@@ -167,10 +171,14 @@ export function appendBatch(
   store<i64>(report, NO_TIME, NEWEST_ACCEPTED);
   store<i64>(report, i64.MAX_VALUE, OLDEST_TOLD);
   store<i64>(report, NO_TIME, NEWEST_TOLD);
+  store<i64>(report, i64.MAX_VALUE, OLDEST_ACCEPTED);
+  store<i64>(report, NO_TIME, NEWEST_LATE);
+  resetLateNames();
   lateWindow = lateWindowMs;
   setFloors();
   beginRows();
   let newest = NO_TIME;
+  let oldest = i64.MAX_VALUE;
   for (let first: u32 = 0; first < seriesCount; first += BLOCK) {
     if (!hasRoom(0)) count(IS_FULL, 1);
     if (load<u32>(report, IS_FULL) != 0) break;
@@ -212,12 +220,15 @@ export function appendBatch(
         } else if (!appendOne(record, i, time, load<u64>(values + (<usize>s << 3)), startAge)) continue;
         if (time >= load<i64>(record, S.LAST_TIME)) store<u16>(record, replicaHashOf(i), S.REPLICA_HASH);
         newest = max<i64>(newest, time);
+        oldest = min<i64>(oldest, time);
         if (time < toldBefore) tell(time);
+        if (time < lateBefore) noteLate(report, record, time);
       }
     }
   }
   headMaxTime = max<i64>(headMaxTime, newest);
   store<i64>(report, newest, NEWEST_ACCEPTED);
+  store<i64>(report, min<i64>(load<i64>(report, OLDEST_ACCEPTED), oldest), OLDEST_ACCEPTED);
   return 0;
 }
 
@@ -338,7 +349,9 @@ function appendZero(record: usize, start: i64, time: i64, value: u64, histogram:
     for (let i = 0; i < ZERO_ROWS; i++) putRow(rows, load<u64>(record, S.WAL_ID), start, 0);
   } else appendEmptyHistogram(rows, record, start, histogram);
   count(ACCEPTED, 1);
+  store<i64>(report, min<i64>(load<i64>(report, OLDEST_ACCEPTED), start), OLDEST_ACCEPTED);
   if (start < toldBefore) tell(start);
+  if (start < lateBefore) noteLate(report, record, start);
 }
 
 function putLate(record: usize, time: i64, value: u64, histogram: usize): u32 {
