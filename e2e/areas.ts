@@ -177,7 +177,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
   ruler: {
     paths: ["src/ruler/", "src/cli/tool/rules/", "src/promql/notation/", "test/ruler/unit-test/"],
     tests:
-      "rule-tests ruler-backfill ruler-backlog ruler-delivery ruler-differential ruler-outage ruler-partition",
+      "rule-tests ruler-backfill ruler-backlog ruler-corrections ruler-delivery ruler-differential ruler-outage ruler-partition",
   },
 };
 

@@ -1,11 +1,9 @@
 /** Backfill of recording rules, on every process that has a ruler. */
-import { join } from "node:path";
-import { instanceId } from "../cluster/ring-names.ts";
 import { Backfiller } from "../ruler/backfill/backfiller.ts";
 import { registerBackfillRoute } from "../ruler/backfill/routes.ts";
 import { recordedRuleQueries } from "../usage/recording.ts";
+import { pastResultParts } from "./correction-parts.ts";
 import { type Module, moduleOf } from "./module.ts";
-import { querierOptions } from "./options.ts";
 import type { Parts } from "./parts.ts";
 import { isRuleFederationOn } from "./ruler-options.ts";
 import { changesHook } from "./storage-modules.ts";
@@ -25,18 +23,19 @@ export const backfillModule: Module<Parts> = moduleOf<Parts>()(
     "querier",
     "ruleParser",
     "ruleSource",
+    "ruler",
     "metricUsage",
     "metering",
     "compactor?",
   ],
   ({ config, machine }, parts) => {
     const { limits, ruleParser: parser, ruleSource: source } = parts;
-    const id = encodeURIComponent(instanceId("ruler", config, machine.hostName));
+    const { directory, evaluation, ...shared } = pastResultParts({ config, machine }, parts);
     const options = {
       ...config.ruler,
-      directory: join(config.dataDir, `backfill-${id}`),
+      directory,
       lookbackMs: config.querier.lookbackDeltaMs,
-      evaluation: querierOptions(config),
+      evaluation,
       federationEnabled: isRuleFederationOn(config),
       isSingleProcess: parts.cluster.isSingleProcess,
       indexDelayMs: config.compactor.cleanupIntervalMs + config.storeGateway.syncIntervalMs,
@@ -52,13 +51,10 @@ export const backfillModule: Module<Parts> = moduleOf<Parts>()(
       limits,
       clock: machine.clock,
       memory: machine.memory,
-      random: machine.random,
-      files: machine.fileSystem,
       logger: machine.logger.child({ component: "ruler" }),
-      bucket: parts.bucket.bucketFor("ruler"),
+      ...shared,
       indexes: parts.bucketIndexes,
-      deletedTenants: parts.deletedTenants,
-      updateIndex: async (tenant) => await parts.compactor?.compactor.cleanNow(tenant),
+      writersOf: (tenant, name) => parts.ruler.writersOf(tenant, name),
     });
     parts.http.routes((app) => {
       app.addHook("preHandler", changesHook(parts));

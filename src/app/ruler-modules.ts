@@ -35,6 +35,7 @@ import { recordedRuleQueries, StoredRuleUses } from "../usage/recording.ts";
 import { forRuleResults } from "../write/appender.ts";
 import { SeriesAppender } from "../write/series.ts";
 import { backfillModule } from "./backfill-module.ts";
+import { ingesterArrivals, pastResultParts } from "./correction-parts.ts";
 import { type Module, moduleOf } from "./module.ts";
 import { querierOptions } from "./options.ts";
 import type { Parts } from "./parts.ts";
@@ -152,6 +153,7 @@ export const rulerModules: readonly Module<Parts>[] = [
       "bucket",
       "deletedTenants",
       "deletions",
+      "bucketIndexes",
       "cluster",
       "rings",
       "rpc",
@@ -164,6 +166,7 @@ export const rulerModules: readonly Module<Parts>[] = [
       "metering",
       "failedPushes",
       "ingester?",
+      "compactor?",
     ],
     ({ config, explicit, machine, registry }, parts) => {
       const { limits, cluster, rings, rpc } = parts;
@@ -174,6 +177,7 @@ export const rulerModules: readonly Module<Parts>[] = [
       const metrics = new TenantMetrics(registry);
       const outages = new Outages(clock, options);
       parts.appender.observer = outages;
+      const appender = new SeriesAppender(forRuleResults(parts.appender));
       const io = new LiveIo(
         { ...config.ruler, federationEnabled: isRuleFederationOn(config) },
         {
@@ -182,7 +186,7 @@ export const rulerModules: readonly Module<Parts>[] = [
             parts.metricUsage,
             limits,
           ),
-          appender: new SeriesAppender(forRuleResults(parts.appender)),
+          appender,
           deletions: parts.deletions,
           limits,
           clock,
@@ -208,7 +212,12 @@ export const rulerModules: readonly Module<Parts>[] = [
       const isShared = areRulesShared(config, explicit);
       const alone = (): string[] => (clock.isStarting ? [] : [options.id]);
       const senders = senderCalls(parts, machine.clock);
+      const { ask, close: closeArrivals } = ingesterArrivals(parts, machine);
+      const past = pastResultParts({ config, machine }, parts);
       const part = new Ruler(options, {
+        corrections: config.ruler.writeEnabled
+          ? { ...past, ask, appender, deletions: parts.deletions }
+          : undefined,
         io,
         outages,
         state,
@@ -243,7 +252,7 @@ export const rulerModules: readonly Module<Parts>[] = [
         // In this order, so that no queued alert arrives after a newer one of the next owner.
         await notifier.stop();
         await parts.rulerRing.leave();
-        await senders.close();
+        await Promise.all([senders.close(), closeArrivals()]);
       };
       const start = async (): Promise<void> => {
         if (rpc.address !== undefined) clock.start();

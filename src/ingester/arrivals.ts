@@ -19,7 +19,9 @@ export function arrivalsOf(
   if (tenant === undefined || log.sinceMs <= log.nowMs - withinMs) return { ...log, held: [] };
   // A block that was cut before the time in question has no sample that arrived in it.
   const cutSinceMs = clock.nowMs() - withinMs - CLOCK_MARGIN_MS;
-  const held = tenant.blocks.metas.filter(({ ulid }) => ulidTimeMs(ulid) >= cutSinceMs).map(inclusive);
+  const held = tenant.blocks.metas
+    .filter(({ ulid }) => ulidTimeMs(ulid) >= cutSinceMs)
+    .map(inclusive);
   const { minTimeMs, maxTimeMs } = tenant.head.stats;
   if (minTimeMs !== undefined && maxTimeMs !== undefined) held.push({ minTimeMs, maxTimeMs });
   return { ...log, held };

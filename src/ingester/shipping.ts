@@ -9,6 +9,7 @@ import { mapConcurrently } from "../base/map-concurrently.ts";
 import { unlessMissing } from "../base/own-files.ts";
 import type { ProcessMemory } from "../base/process-memory.ts";
 import type { Random } from "../base/random.ts";
+import { ulidTimeMs } from "../base/ulid.ts";
 import { untilAborted } from "../base/until-aborted.ts";
 import type { BucketTrust } from "../blocks/bucket-trust.ts";
 import type { DeletedTenants } from "../blocks/deleted-tenants.ts";
@@ -21,7 +22,7 @@ import type { DiskState } from "./disk-state.ts";
 import { LocalDeletions } from "./local-deletions.ts";
 import type { ShippingMetrics } from "./metrics.ts";
 import type { IngesterOptions } from "./options.ts";
-import { TENANTS_OPENED_AT_ONCE, type Tenants } from "./tenants.ts";
+import { TENANTS_OPENED_AT_ONCE, type Tenant, type Tenants } from "./tenants.ts";
 
 const BACK_OFF_MAX_MS = 10 * 60_000;
 /** Queriers have found a block after this long: it exceeds `bucket_index.max_stale_period` plus `sync_interval`. */
@@ -325,4 +326,14 @@ export class Shipping {
 function changedOnDisk(file: string, what: string): CorruptionError {
   const text = `the block cannot be uploaded: ${what}; restore it, or restart to count it as lost`;
   return new CorruptionError(text, { file, offsetBytes: 0 });
+}
+
+export function oldestUnshippedMs(
+  tenants: Iterable<Pick<Tenant, "name" | "blocks">>,
+  shipping: Pick<Shipping, "isShipped">,
+): number | undefined {
+  const unshipped = [...tenants].flatMap(({ name, blocks: { metas } }) =>
+    metas.filter(({ ulid }) => !shipping.isShipped(name, ulid)),
+  );
+  return unshipped.map(({ ulid }) => ulidTimeMs(ulid)).sort((a, b) => a - b)[0];
 }

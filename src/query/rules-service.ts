@@ -55,6 +55,8 @@ export interface RuleStatus {
   readonly warnings?: readonly string[];
   /** The last query has selectors, and none of them matched a series. */
   readonly matchesNoSeries?: true;
+  /** These past steps of a recording rule are still to be compared with its expression. */
+  readonly correcting?: { readonly from: string; readonly to: string; readonly steps: number };
   /** This and the rest: alerting rules only. */
   readonly state?: "unknown" | "inactive" | "pending" | "firing";
   readonly duration?: number;

@@ -8,6 +8,8 @@ import type { QueryStats } from "./stats.ts";
 export interface VectorRequest {
   readonly query: string;
   readonly timeMs: number;
+  /** Asks for each step from `timeMs` on, or for that time alone if `stepMs` is 0. Such queries give way to quick rules. */
+  readonly range?: { readonly endMs: number; readonly stepMs: number };
   /** From when max_query_lookback counts, if not by this machine's clock. */
   readonly nowMs?: number;
   /** Overrides the configured lookback delta. */

@@ -18,7 +18,7 @@ export interface WindowedQuery extends QueryWindow {
 /** With align_queries_with_step, rounds start and end down to multiples of the step. */
 export function alignWindow<Window extends QueryWindow>(window: Window, limits: Limits): Window {
   const { startMs, endMs, stepMs } = window;
-  if (!limits.alignQueriesWithStep || stepMs === 0) return window;
+  if (!limits.alignQueriesWithStep || stepMs === 0 || "keepsSteps" in window) return window;
   const floor = (timeMs: number): number => Math.floor(timeMs / stepMs) * stepMs;
   return { ...window, startMs: floor(startMs), endMs: floor(endMs) };
 }

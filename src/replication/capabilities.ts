@@ -11,6 +11,8 @@ const CAPABILITIES = [
   "origins",
   // Stores OTLP points with start samples, and takes their claims.
   "points",
+  // Joins the revisions of recorded series, and keeps a log of arrivals.
+  "revisions",
 ] as const;
 
 export type Capability = (typeof CAPABILITIES)[number];

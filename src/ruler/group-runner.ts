@@ -129,6 +129,7 @@ export class GroupRunner {
         this.#report.onRule(state, failure);
         if (failure === "operator" && state.rule.kind === "record") onMissed(state.doneMs);
       },
+      onDoubt: onMissed,
       onMissed: (timeMs) => {
         this.#report.onRuleMissed(timeMs);
         onMissed(timeMs);

@@ -1,6 +1,7 @@
 /** The ruler's metrics, with Mimir's names. Those of the notifier are in notify/metrics.ts. */
 import { Counter, Histogram, type Registry } from "prom-client";
 import { type MetricSample, registerDerived } from "../http/derived-metric.ts";
+import type { RuleCorrections } from "./corrections/ledger.ts";
 import type { RuleState } from "./eval/rule-state.ts";
 import type { GroupPlan } from "./plan.ts";
 
@@ -27,6 +28,7 @@ interface RunningGroup {
 
 export interface RulerView {
   groups(): Iterable<RunningGroup>;
+  corrections(plan: GroupPlan): ReadonlyMap<string, RuleCorrections> | undefined;
   /** Each tenant that has rules, and whether all of them can be read. */
   tenants(): Iterable<readonly [tenant: string, isGood: boolean]>;
   reloads(): Iterable<readonly [tenant: string, timeMs: number]>;
@@ -49,6 +51,9 @@ export class TenantMetrics {
   readonly stateFailures: Counter;
   readonly configUpdates: Counter<"user">;
   readonly ringCheckErrors: Counter;
+  readonly comparedSteps: Counter<"user">;
+  readonly correctedSamples: Counter<"user">;
+  readonly failedCorrections: Counter<"user">;
 
   constructor(registry: Registry) {
     const registers = [registry];
@@ -115,6 +120,21 @@ export class TenantMetrics {
       "Checks of the ring that found no live ruler, not even this one, so that no group has an owner.",
       [],
     );
+    this.comparedSteps = counter(
+      "muninn_ruler_compared_steps_total",
+      "Past steps of recording rules that were evaluated again, because samples came late or may have.",
+      ["user"],
+    );
+    this.correctedSamples = counter(
+      "muninn_ruler_corrected_samples_total",
+      "Recorded samples that corrections added, replaced or withdrew.",
+      ["user"],
+    );
+    this.failedCorrections = counter(
+      "muninn_ruler_corrections_failed_total",
+      "Attempts to correct past steps of a rule that failed. They are repeated.",
+      ["user"],
+    );
     this.stateFailures = counter(
       "muninn_ruler_state_failures_total",
       "Reads and writes of alert state and evaluation progress that failed.",
@@ -132,6 +152,9 @@ export class TenantMetrics {
       ruleDuration,
       groupDuration,
       this.configUpdates,
+      this.comparedSteps,
+      this.correctedSamples,
+      this.failedCorrections,
     ]) {
       metric.remove({ user });
     }
@@ -160,7 +183,7 @@ const GROUP_COLUMNS: readonly Column[] = [
   ],
   [
     "cortex_prometheus_rule_group_iterations_missed_total",
-    "Evaluations of the group that were not made, nor made up.",
+    "Evaluations of the group that were skipped. Corrections fill in its recorded series, but not its alerts.",
     ({ counts }) => counts.missed,
   ],
   [
@@ -231,6 +254,21 @@ export function registerRulerMetrics(registry: Registry, view: RulerView): void 
         for (const [reason, value] of Object.entries(group.counts.failures)) {
           yield { labels: { ...labelsOf(group), reason }, value };
         }
+      }
+    },
+  });
+  registerDerived(registry, {
+    name: "muninn_ruler_group_dirty_steps",
+    help: "Past steps of the group's recording rules that wait for a correction.",
+    type: "gauge",
+    labelNames: ["user", "rule_group"],
+    *samples(): Iterable<MetricSample> {
+      for (const group of view.groups()) {
+        const rules = [...(view.corrections(group.evaluator.plan)?.values() ?? [])];
+        yield {
+          labels: labelsOf(group),
+          value: rules.reduce((sum, { dirty }) => sum + (dirty?.steps ?? 0), 0),
+        };
       }
     },
   });

@@ -13,11 +13,12 @@ import type {
   StatusResponse,
 } from "../rpc/ruler.ts";
 import { Catalog, type CatalogDependencies } from "./catalog.ts";
+import { type CorrectionDependencies, Corrector } from "./corrections/corrector.ts";
 import { GroupEvaluator } from "./eval/group-evaluator.ts";
 import { paced } from "./eval/pace.ts";
 import { GroupRunner, type RunnerDependencies, type RunnerOptions } from "./group-runner.ts";
 import { takeAlerts } from "./group-state.ts";
-import { Assignment, Inputs, type InputsDependencies } from "./inputs.ts";
+import { Assignment, Inputs, type InputsDependencies, type PlannedRule } from "./inputs.ts";
 import { registerRulerMetrics } from "./metrics.ts";
 import type { Notifier } from "./notify/types.ts";
 import { PauseWatch } from "./pause-watch.ts";
@@ -26,7 +27,7 @@ import { ownersOf } from "./ruler-ring.ts";
 import { Senders, type SendersDependencies } from "./senders.ts";
 import { StaleSeries } from "./stale-series.ts";
 import { groupStatus, isSelected, unreadWarning } from "./status.ts";
-import type { StoredGroup } from "./store/source.ts";
+import { nameIdOf, type StoredGroup } from "./store/source.ts";
 import type { Progress } from "./store/state-format.ts";
 
 /** How long a request for the status waits for the stored alerts of all its groups. */
@@ -44,11 +45,13 @@ export interface RulerOptions extends RunnerOptions {
 export interface RulerDependencies
   extends Pick<
       RunnerDependencies,
-      "io" | "state" | "outages" | "clock" | "memory" | "logger" | "metrics" | "history"
+      "io" | "state" | "outages" | "clock" | "memory" | "logger" | "metrics"
     >,
     Pick<InputsDependencies, "progressOf">,
     Pick<SendersDependencies, "senderProgress" | "pushFailures">,
     Pick<CatalogDependencies, "source" | "deletedTenants"> {
+  /** Without these, past results are not corrected. */
+  readonly corrections?: CorrectionDependencies | undefined;
   readonly notifier: Notifier;
   readonly limits: LimitsSource;
   readonly registry: Registry;
@@ -79,6 +82,7 @@ export class Ruler implements RulerClient {
   readonly #settled = new Map<string, readonly unknown[]>();
   readonly #plans = new WeakMap<StoredGroup, GroupPlan>();
   readonly #runnerDeps: RunnerDependencies;
+  readonly #corrector: Corrector | undefined;
   /** Runners that were kept for an owner which lacked their group. That owner now runs it. */
   readonly #superseded = new WeakSet<GroupRunner>();
   readonly #ending = new Set<Promise<unknown>>();
@@ -107,8 +111,21 @@ export class Ruler implements RulerClient {
       assignmentOf,
       ownProgress: (tenant, id) => this.#runners.get(tenant)?.get(id)?.progress(),
     });
+    this.#corrector =
+      deps.corrections &&
+      new Corrector({
+        ...deps,
+        ...deps.corrections,
+        writersOf: (tenant, name) => this.writersOf(tenant, name),
+        doneMs: (tenant, id) => {
+          const runner = this.#runners.get(tenant)?.get(id);
+          const owedMs = runner?.progress()?.owedMs;
+          return runner && owedMs && owedMs - 1 - runner.evaluator.plan.offsetMs;
+        },
+      });
     this.#runnerDeps = {
       ...deps,
+      ...(this.#corrector && { history: this.#corrector }),
       pauses: new PauseWatch(deps.clock, (lengthMs) => {
         deps.outages.notePause(lengthMs);
         deps.state.forgetRead();
@@ -127,6 +144,7 @@ export class Ruler implements RulerClient {
     };
     registerRulerMetrics(deps.registry, {
       groups: () => this.groups,
+      corrections: (plan) => this.#corrector?.status(plan),
       reloads: () => this.#catalog.reloadedMs,
       tenants: () =>
         Array.from(this.#catalog.tenants, ([tenant, { problems }]) => [
@@ -154,6 +172,11 @@ export class Ruler implements RulerClient {
       groups: this.#groupsOf(tenant).length,
       problems: problems.length,
     }));
+  }
+
+  /** Returns the tenant's rules that write this metric name, or all its rules, whoever evaluates them. */
+  writersOf(tenant: string, name: string | undefined): readonly PlannedRule[] {
+    return this.#assignments.get(tenant)?.writersOf(name) ?? [];
   }
 
   /** Problems with the rules, for the status page. */
@@ -190,6 +213,7 @@ export class Ruler implements RulerClient {
     for (const timer of this.#timers) timer.cancel();
     await Promise.all([
       this.#joining,
+      this.#corrector?.stop(),
       ...this.groups.map((runner) => runner.shutDown()),
       ...this.#ending,
     ]);
@@ -234,9 +258,13 @@ export class Ruler implements RulerClient {
       const runner = this.#runners.get(tenant)?.get(id);
       if (skipped.has(id)) return [];
       if (runner?.isRestored === true) {
-        return [
-          { id, status: await paced(groupStatus(runner.shown, runner, filter), clock, signal) },
-        ];
+        const work = groupStatus(
+          runner.shown,
+          runner,
+          filter,
+          this.#corrector?.status(runner.plan),
+        );
+        return [{ id, status: await paced(work, clock, signal) }];
       }
       if (known === undefined) return [];
       const { evaluator, isRead } = await this.#readStored(stored, deadlineMs, signal);
@@ -406,6 +434,7 @@ export class Ruler implements RulerClient {
       const ended = [...before]
         .filter(([id, runner]) => runners.get(id) !== runner)
         .map(async ([id, runner]) => {
+          this.#corrector?.forget(runner.plan);
           if (!groups.has(id)) return await this.#remove(runner);
           await (ownerOf(id) === undefined ? runner.stop() : runner.handOver());
         });
@@ -441,7 +470,7 @@ export class Ruler implements RulerClient {
   async #cleanUp(): Promise<void> {
     const { tenants } = this.#catalog;
     if (tenants.size === 0 || this.#deps.liveRulers()[0] !== this.#options.id) return;
-    const ids = new Set([...tenants.values()].flatMap(({ groups }) => groups.map(({ id }) => id)));
+    const ids = new Set(this.storedGroups.flatMap(({ id }) => [id, nameIdOf(id)]));
     await this.#deps.state.removeOrphans((id) => ids.has(id), this.#stopped.signal);
   }
 }

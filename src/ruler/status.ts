@@ -5,6 +5,7 @@ import { type Expr, inputsOf } from "../promql/syntax/ast.ts";
 import { printLine } from "../promql/syntax/printer.ts";
 import { parsedQuery } from "../query/planning.ts";
 import type { AlertStatus, GroupStatus, RuleFilter, RuleStatus } from "../query/rules-service.ts";
+import type { RuleCorrections } from "./corrections/ledger.ts";
 import type { Alerts } from "./eval/alerts.ts";
 import type { GroupEvaluator } from "./eval/group-evaluator.ts";
 import { recordOfLabels } from "./eval/label-sets.ts";
@@ -38,6 +39,7 @@ export function* groupStatus(
   { plan, rules }: Pick<GroupEvaluator, "plan" | "rules">,
   runner: Runner | undefined,
   filter: RuleFilter,
+  corrections?: ReadonlyMap<string, RuleCorrections>,
 ): Work<GroupStatus> {
   const { namespace, name, group } = plan.stored;
   const { last, missed = 0 } = runner?.counts ?? {};
@@ -45,7 +47,15 @@ export function* groupStatus(
   for (const state of rules) {
     const { kind, name: ruleName } = state.rule;
     if ((filter.type !== "" && filter.type !== kind) || !admits(filter.rules, ruleName)) continue;
-    statuses.push(yield* ruleStatus(state, plan, filter, runner));
+    statuses.push(
+      yield* ruleStatus(
+        state,
+        plan,
+        filter,
+        runner,
+        kind === "record" ? corrections?.get(ruleName) : undefined,
+      ),
+    );
     yield;
   }
   return {
@@ -66,8 +76,9 @@ function* ruleStatus(
   plan: GroupPlan,
   filter: RuleFilter,
   runner: Runner | undefined,
+  corrections: RuleCorrections | undefined,
 ): Work<RuleStatus> {
-  const warnings = (last?.warnings ?? []).concat(runner?.wait ?? []);
+  const warnings = (last?.warnings ?? []).concat(runner?.wait ?? [], corrections?.warnings ?? []);
   const { text, hasSelector } = queryOf(rule, plan);
   const common = {
     name: rule.name,
@@ -80,7 +91,11 @@ function* ruleStatus(
     ...(warnings.length > 0 && { warnings }),
     ...(hasSelector && last?.fetchedSeries === 0 && { matchesNoSeries: true as const }),
   } as const;
-  if (rule.kind === "record") return { ...common, type: "recording" };
+  if (rule.kind === "record") {
+    const { span, steps = 0 } = corrections?.dirty ?? {};
+    const correcting = span && { from: timeText(span[0]), to: timeText(span[1]), steps };
+    return { ...common, ...(correcting && { correcting }), type: "recording" };
+  }
   const { active } = alerts;
   const idle = last === undefined ? "unknown" : "inactive";
   const isFiring = active.values().some(({ firedAtMs }) => firedAtMs !== undefined);

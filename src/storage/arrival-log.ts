@@ -48,7 +48,8 @@ interface TenantLog {
 const LATE_MS = 8_000;
 /** An entry takes the pushes of this long. */
 const OPEN_MS = 1_000;
-/** This many entries of a key cover the time between two polls. The oldest takes in those that would exceed it. */
+/** This covers the time between two polls. The first entry of a key takes in those that are older, or too many. */
+const DETAILED_MS = 90_000;
 const ENTRIES_MAX = 96;
 /** A tenant that no ruler has asked about for this long has one entry for each key. */
 const WATCHED_MS = 10 * 60_000;
@@ -119,7 +120,8 @@ export class ArrivalLog {
     if (last !== undefined && arrivedMs - last.openedMs < OPEN_MS) return merge(last, pushed);
     entries.push({ ...pushed, kind, openedMs: arrivedMs, names: names && Array.from(names) });
     const countMax = arrivedMs - log.askedMs < WATCHED_MS ? ENTRIES_MAX : 1;
-    for (const next of entries.splice(1, entries.length - countMax)) merge(entries[0]!, next);
+    const isOld = (): boolean => (entries[1]?.arrivedMs ?? Infinity) < arrivedMs - DETAILED_MS;
+    while (entries.length > countMax || isOld()) merge(entries[0]!, entries.splice(1, 1)[0]!);
   }
 
   #logOf(tenant: string, nowMs: number): TenantLog {

@@ -240,6 +240,20 @@ const MARKERS: readonly Example[] = [
   ],
 ];
 
+const arrival = { minTimeMs: 1, maxTimeMs: 2, kind: "push", arrivedMs: 3, lagMs: 2 };
+const ARRIVALS: readonly Example[] = [
+  [
+    "arrivals",
+    ["t", { withinMs: 6 }],
+    {
+      nowMs: 5,
+      sinceMs: 0,
+      arrivals: [arrival, { ...arrival, names: Array.from({ length: 32 }, (_, at) => at) }],
+      held: [{ minTimeMs: 1, maxTimeMs: 4 }],
+    },
+  ],
+];
+
 export const EXAMPLES = {
   INGESTER,
   STORE_GATEWAY,
@@ -255,4 +269,5 @@ export const EXAMPLES = {
   OTLP,
   FLUSH: [["flush", [["t"]], undefined]] as Example[],
   MARKERS,
+  ARRIVALS,
 };

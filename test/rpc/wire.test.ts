@@ -12,6 +12,7 @@ import { test } from "node:test";
 import { inspect } from "node:util";
 import { Registry } from "prom-client";
 import { querierCallMetrics } from "../../src/query-frontend/scheduler/metrics.ts";
+import { ARRIVAL_CALLS } from "../../src/rpc/calls/arrivals.ts";
 import {
   INGESTER_EXEMPLAR_CALLS,
   SIDECAR_EXEMPLAR_CALLS,
@@ -108,6 +109,7 @@ const SERVICES: Record<keyof typeof EXAMPLES, Service> = {
   OTLP: plain(otlpCalls(7_000)),
   FLUSH: plain(FLUSH_CALLS),
   MARKERS: plain(MARKER_CALLS),
+  ARRIVALS: plain(ARRIVAL_CALLS),
 };
 
 /** Forwards connections to the port, and keeps what passes. */

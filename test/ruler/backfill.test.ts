@@ -1,174 +1,17 @@
-/** The backfill tool, API and steps together, with scripted query results and a bucket in memory. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import Fastify, { type onRequestHookHandler } from "fastify";
-import { Registry } from "prom-client";
-import { querierOptions } from "../../src/app/options.ts";
 import { OpError } from "../../src/base/errors.ts";
-import { SeededRandom } from "../../src/base/random.ts";
-import { buildBucketIndex } from "../../src/blocks/bucket-index-builder.ts";
 import { writeBucketIndex } from "../../src/blocks/bucket-index-json.ts";
-import { BUCKET_INDEXES_DEFAULTS, BucketIndexes } from "../../src/blocks/bucket-indexes.ts";
 import { changeDeletions } from "../../src/blocks/deletions/deletions-store.ts";
-import { tool } from "../../src/cli/tool/tool.ts";
-import { defaultConfig } from "../../src/config/defaults.ts";
-import type { Scope } from "../../src/http/access.ts";
-import { answerFor } from "../../src/http/errors.ts";
-import type { Limits } from "../../src/model/limits.ts";
 import { COARSER } from "../../src/promql/engine/approximate.ts";
-import type { VectorRequest, VectorResult } from "../../src/query/vector-service.ts";
-import { Backfiller, type BackfillerOptions } from "../../src/ruler/backfill/backfiller.ts";
-import { registerBackfillRoute } from "../../src/ruler/backfill/routes.ts";
-import { RuleParser } from "../../src/ruler/rules/parse-thread.ts";
-import { BucketRules } from "../../src/ruler/store/bucket-rules.ts";
 import { encodeGroup } from "../../src/ruler/store/group-message.ts";
 import { TIED_VALUES } from "../../src/storage/warnings.ts";
-import type { HttpRequest } from "../../src/sys/http-client.ts";
-import { MemoryLogger } from "../testkit/loggers.ts";
-import { MemoryBucket } from "../testkit/memory-bucket.ts";
-import { MemoryFileSystem } from "../testkit/memory-file-system.ts";
+import { FROM_MS, MINUTE_MS, pods, Rig } from "./backfill-rig.ts";
 import { groupOf, MERGED_WARNING, START_MS, sample, UNAVAILABLE } from "./fixture.ts";
 
-const MINUTE_MS = 60_000;
-const FROM_MS = START_MS - 20 * MINUTE_MS;
-const RANGE = [`--start=${FROM_MS / 1000}`, `--end=${FROM_MS / 1000 + 4 * 60}`];
 const RULE = { record: "r", expr: "up" };
 /** Each evaluation ends a step. */
-const SMALL_STEPS = { stepBytesMax: 0 };
-
-const pods = (...names: string[]): VectorResult => ({
-  samples: names.map((pod) => sample({ pod })),
-  warnings: [],
-});
-
-class Rig {
-  /** Timers fire at once, and the time stands still. */
-  readonly clock = {
-    nowMs: () => START_MS,
-    monotonicMs: () => 0,
-    after: (_delayMs: number, run: () => void) => {
-      const timer = setImmediate(run);
-      return { cancel: () => clearImmediate(timer) };
-    },
-  };
-  readonly bucket = new MemoryBucket(this.clock);
-  readonly disk = new MemoryFileSystem();
-  readonly #rules = new BucketRules(this.bucket, this.clock, 300);
-  readonly #app = Fastify();
-  readonly requests: VectorRequest[] = [];
-  limits: Partial<Limits> = {};
-  sourceLimits: Partial<Limits> = {};
-  scopes: Scope[] = ["rules", "write"];
-  /** `minute`: from the start of the range. */
-  script: (minute: number, query: string) => VectorResult | Promise<VectorResult> = () => pods("a");
-  onResponse: (body: string) => Promise<void> = async () => undefined;
-
-  constructor(own: Partial<BackfillerOptions> = {}) {
-    const { clock, bucket } = this;
-    const defaults = defaultConfig();
-    const options = {
-      ...defaults.ruler,
-      directory: "/scratch",
-      evaluation: querierOptions(defaults),
-      isSingleProcess: true,
-      indexDelayMs: 20 * MINUTE_MS,
-      prometheusPrefix: "/prometheus",
-      sourceTenantsMax: 0,
-      ...own,
-    };
-    const limits = {
-      version: 0,
-      forTenant: (tenant: string) => ({
-        ...defaults.limits,
-        rulerEvaluationDelayDurationMs: MINUTE_MS,
-        ...(tenant === "t" ? this.limits : this.sourceLimits),
-      }),
-    };
-    const common = { clock, bucket, limits, logger: new MemoryLogger(), registry: new Registry() };
-    const backfiller = new Backfiller(options, {
-      ...common,
-      queries: {
-        vector: async (_tenant, request) => {
-          this.requests.push(request);
-          return await this.script((request.timeMs - FROM_MS) / MINUTE_MS, request.query);
-        },
-      },
-      files: this.disk,
-      random: new SeededRandom(1),
-      indexes: new BucketIndexes(BUCKET_INDEXES_DEFAULTS, common),
-      deletedTenants: { isDeleting: async () => false },
-      updateIndex: async () => undefined,
-    });
-    const app = this.#app;
-    app.addContentTypeParser("application/json", { parseAs: "buffer" }, (_, body, done) =>
-      done(null, body),
-    );
-    app.setErrorHandler((error, _request, reply) =>
-      reply.code(answerFor(error).status).send(answerFor(error).message),
-    );
-    app.decorate("requireTenant", async (request: object) => {
-      const caller = { name: "ci", scopes: new Set(this.scopes), tenants: new Set(["t", "b"]) };
-      Object.assign(request, { tenant: "t", caller });
-    });
-    const gate: onRequestHookHandler = (_request, _reply, done) => done();
-    registerBackfillRoute(app, options, {
-      backfiller,
-      source: this.#rules,
-      parser: new RuleParser(),
-      limits,
-      gate,
-    });
-  }
-
-  async store(rules: readonly object[], more: object = {}): Promise<void> {
-    const group = { name: "g", align_evaluation_time_on_interval: true, rules, ...more };
-    await this.#rules.put("t", "ns", groupOf(group));
-  }
-
-  async #tool(...words: string[]): Promise<{ status: number; text: string }> {
-    const lines: string[] = [];
-    const print = (line: string): void => void lines.push(line);
-    const request = async ({ url, headers = {}, text = "" }: HttpRequest) => {
-      const sent = { method: "POST", url: new URL(url).pathname, headers, payload: text } as const;
-      const { statusCode: status, body } = await this.#app.inject(sent);
-      await this.onResponse(body);
-      return { status, body };
-    };
-    const machine = { clock: this.clock, fileSystem: this.disk, env: {}, out: print, err: print };
-    return { status: await tool(words, { ...machine, http: { request } }), text: lines.join("\n") };
-  }
-
-  async run(status: number, pattern: RegExp, ...flags: string[]): Promise<void> {
-    const group = ["--namespace=ns", "--group=g", "--state-file=/state"];
-    const result = await this.#tool("rules", "backfill", ...group, ...RANGE, ...flags);
-    assert.match(result.text, pattern);
-    assert.equal(result.status, status, result.text);
-  }
-
-  async index() {
-    return (await buildBucketIndex(this.bucket, "t", undefined, { nowMs: START_MS })).index;
-  }
-
-  /** By pod, the minutes of its samples in all blocks; "-" follows a stale marker. */
-  async stored(): Promise<Record<string, string>> {
-    const found: Record<string, string> = {};
-    for (const { ulid } of (await this.index()).blocks.toSorted(
-      (a, b) => a.minTimeMs - b.minTimeMs,
-    )) {
-      await this.disk.makeDirectory("/block/chunks");
-      for (const path of ["meta.json", "index", "chunks/000001"]) {
-        const bytes = await this.bucket.get(`t/${ulid}/${path}`, 1 << 20);
-        await this.disk.writeFileAtomic(`/block/${path}`, bytes ?? assert.fail(path));
-      }
-      const { text } = await this.#tool("block", "dump", "/block");
-      for (const [, pod = "", value, timeMs] of text.matchAll(/pod="(\w)"} (\S+) (\d+)/g)) {
-        const minute = (Number(timeMs) - FROM_MS) / MINUTE_MS;
-        found[pod] = `${found[pod] ?? ""}${minute}${value === "NaN" ? "-" : ""}`;
-      }
-    }
-    return found;
-  }
-}
+const SMALL_STEPS = { stepEvaluationsMax: 1 };
 
 test("stale markers do not depend on where steps end, also after an evaluation over the limit [slow]", async () => {
   for (const [options, blocks] of [
@@ -190,7 +33,12 @@ test("a rule does not see this time's samples of the later rules that are left o
     { record: "before", expr: "1" },
     { record: "after", expr: "1" },
   ];
-  await rig.store([before, RULE, after, { alert: "Later", expr: "1" }]);
+  await rig.store([
+    before,
+    { ...RULE, expr: "up + before + after" },
+    after,
+    { alert: "Later", expr: "1" },
+  ]);
   await rig.run(0, /5 samples/, "--rule=r");
   const { timeMs, hidden } = rig.requests[0] ?? assert.fail("it queries");
   const isHidden = (name: string): boolean => {
@@ -213,7 +61,7 @@ test("a backfill warns if a rule reads a later one that is left out", async () =
     hidden?.of([{ type: "=", ...label }], timeMs)?.([label]);
     return pods("a");
   };
-  await rig.run(0, /rule "r" reads a later rule/, "--rule=r");
+  await rig.run(0, /rule "r": it reads a later rule/, "--rule=r");
 });
 
 test("a series that moves to a later rule of the group keeps its sample", async () => {
@@ -296,6 +144,19 @@ test("estimates from downsampled data are stored only on request", async () => {
   await rig.run(1, /only downsampled data[^]*Nothing was written/);
   assert.deepEqual(await rig.stored(), {});
   await rig.run(0, /inexact[^]*Wrote 5 samples/, "--allow-expired");
+});
+
+test("only wrong values are replaced, and not from expired input or beside a member of 0.5.0 [slow]", async () => {
+  const rig = new Rig();
+  await rig.store([RULE]);
+  const timesMs = [0, 1, 2].map((minute) => FROM_MS + minute * MINUTE_MS);
+  rig.recorded = [{ ...sample({ __name__: "r", pod: "a" }), timesMs, values: [1, 7, 1] }];
+  await rig.run(0, /2 were right and 1 wrong[^]*Would write 3 samples/, "--dry-run");
+  rig.hasOldMembers = true;
+  await rig.run(1, /cannot be replaced while a member runs release 0.5.0[^]*Nothing was written/);
+  rig.limits = { maxQueryLookbackMs: MINUTE_MS };
+  await rig.run(0, /2 were right and 0 wrong[^]*Wrote 2 samples/, "--allow-expired");
+  assert.deepEqual(await rig.stored(), { a: "34" });
 });
 
 test("a step says when it has more warnings than it shows", async () => {

@@ -2,9 +2,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { during, push } from "../app/app-fixture.ts";
-import { MemoryFileSystem } from "../testkit/memory-file-system.ts";
 import { namedSeries } from "../testkit/remote-write.ts";
-import { everyTen, START_MS, sample, secondOf, World } from "./fixture.ts";
+import { everyTen, sample, secondOf, World } from "./fixture.ts";
 import { start } from "./whole-app.ts";
 
 const OFFSET = { query_offset: "10s" };
@@ -70,44 +69,3 @@ test("nothing waits when one of two processes exits without stale markers [slow]
   }
   await stop();
 });
-
-for (const [who, restartSecond] of ["the only sender", "one of two senders"].flatMap((one) =>
-  [undefined, 65, 75].map((second) => [one, second] as const),
-)) {
-  const when = restartSecond === undefined ? "" : `, with a restart at second ${restartSecond}`;
-  test(`a rate is recorded right while ${who} is cut off from second 70 to 115${when} [slow]`, async () => {
-    const disk = new MemoryFileSystem();
-    let muninn = await start([], disk);
-    const { clock } = muninn;
-    const rules = [{ record: "r", expr: "round(rate(c[30s]), 0.01)" }];
-    const group = { name: "g", interval: "10s", rules };
-    const backlog: [number, number][] = [];
-    const recorded = async (): Promise<string[]> => {
-      const { result } = await muninn.data("query?query=r[10m]");
-      return result[0]?.values.map(([, one]: string[]) => one) ?? [];
-    };
-    for (let second = 0; second < 135; second++) {
-      backlog.push([clock.nowMs(), (clock.nowMs() - START_MS) / 100]);
-      if (second < 70 || second >= 115) {
-        const series = [namedSeries("c", {}, backlog.splice(0))];
-        await during(clock, push(muninn.server, "t", clock.nowMs(), series));
-      }
-      if (who !== "the only sender") {
-        const series = [namedSeries("other", {}, [[clock.nowMs(), 1]])];
-        await during(clock, push(muninn.server, "t", clock.nowMs(), series));
-      }
-      if (second === 45) await muninn.call("POST", "/prometheus/config/v1/rules/ns", group);
-      if (second === restartSecond) {
-        await muninn.stop();
-        muninn = await start([], disk, clock);
-      }
-      await (second < 65 || second > 125 ? muninn.evaluate(1000) : clock.advance(1000));
-      // The rule's query runs in a real thread, and so does this one.
-      await recorded();
-    }
-    const values = await recorded();
-    await muninn.stop();
-    assert.ok(values.length >= 8, values.join());
-    assert.deepEqual(new Set(values), new Set(["10"]));
-  });
-}

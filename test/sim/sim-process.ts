@@ -455,19 +455,18 @@ export class SimProcess {
   }
 
   #newRuler(context: Context): SimRuler {
-    const [{ notifications }, bucket] = [this.#machine, this.bucket];
-    return new SimRuler(context, {
-      cluster: this.cluster,
-      rings: this.rings,
+    const [{ notifications, rpc }, indexes] = [this.#machine, this.#newIndexes(context)];
+    return new SimRuler(context, this, {
       limits: this.#limits,
-      bucket,
-      queryable: this.#newQueryable(context),
+      indexes,
+      clientFor: ({ instance }) => rpc.arrivals(this.endpoint, instance),
+      queryable: this.#newQueryable(context, indexes),
       appender: this.#newAppender(context.config),
       notify: (alert) => void notifications.push({ ...alert, atMs: this.clock.nowMs() }),
     });
   }
 
-  #newQueryable(context: Context): Queryable {
+  #newQueryable(context: Context, indexes = this.#newIndexes(context)): Queryable {
     const { rings, clock } = this;
     const ingesters = new IngesterQueryable(
       {},
@@ -486,7 +485,7 @@ export class SimProcess {
         ingesters,
         ingesterRing: rings.ingester,
         lossWarning: (minTimeMs) => this.#bucketGate.warningFrom(minTimeMs),
-        indexes: this.#newIndexes(context),
+        indexes,
         gatewaysFor: gatewaysOfRing(new BlockOwners(rings.storeGateway, this.#limits), {
           clientFor: ({ instance }) => this.#machine.rpc.gateway(this.endpoint, instance),
           isAvoided: () => false,

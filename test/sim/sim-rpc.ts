@@ -5,6 +5,7 @@
 import { must } from "../../src/base/assert.ts";
 import { OpError } from "../../src/base/errors.ts";
 import type { Instance } from "../../src/ring/instance.ts";
+import type { ArrivalReader } from "../../src/rpc/calls/arrivals.ts";
 import type { DeletionConfirmer } from "../../src/rpc/calls/deletions.ts";
 import { epochMismatch } from "../../src/rpc/epoch.ts";
 import { remoteError } from "../../src/rpc/http/peer-error.ts";
@@ -21,7 +22,7 @@ export interface Endpoint {
 
 /** What listens on the RPC port of a process. */
 export interface ServingEndpoint extends Endpoint {
-  readonly ingester: IngesterClient | undefined;
+  readonly ingester: (IngesterClient & ArrivalReader) | undefined;
   readonly gateway: StoreGatewayClient | undefined;
   readonly repair: RepairPeer | undefined;
   readonly confirmer: DeletionConfirmer | undefined;
@@ -121,6 +122,13 @@ export class SimRpc {
       page: (tenant, request, signal) => call((peer) => peer.page(tenant, request), signal),
       exemplarPage: (tenant, request, signal) =>
         call((peer) => peer.exemplarPage(tenant, request), signal),
+    };
+  }
+
+  arrivals(from: Endpoint, instance: Instance): ArrivalReader {
+    return {
+      arrivals: (tenant, request, signal) =>
+        this.#timed(from, instance, signal, ({ ingester }) => ingester!.arrivals(tenant, request)),
     };
   }
 

@@ -4,7 +4,9 @@ import { querierOptions } from "../../src/app/options.ts";
 import { rulerOptions } from "../../src/app/ruler-options.ts";
 import type { Clock } from "../../src/base/clock.ts";
 import { TimeSlicer } from "../../src/base/time-slicer.ts";
+import type { BucketIndexes } from "../../src/blocks/bucket-indexes.ts";
 import { DeletedTenants } from "../../src/blocks/deleted-tenants.ts";
+import { DeletedIntervals } from "../../src/blocks/deletions/deleted-intervals.ts";
 import type { Cluster } from "../../src/cluster/cluster.ts";
 import type { Rings } from "../../src/cluster/rings.ts";
 import type { LimitsSource } from "../../src/model/limits.ts";
@@ -13,9 +15,13 @@ import type { Context } from "../../src/process/context.ts";
 import runQuery, { type QueryJob } from "../../src/promql/engine/worker.ts";
 import { xxhashLoaded } from "../../src/promql/engine/xxhash64.ts";
 import { Querier, type QuerierDependencies } from "../../src/querier/querier.ts";
+import { JoinedParts } from "../../src/querier/sources/joined-parts.ts";
 import { QUERIER_DEFAULTS } from "../../src/query/options.ts";
 import type { RingMember } from "../../src/replication/ring-member.ts";
 import { refusedTenants } from "../../src/replication/writable.ts";
+import type { Member } from "../../src/ring/ring-view.ts";
+import type { ArrivalReader } from "../../src/rpc/calls/arrivals.ts";
+import { arrivalCalls } from "../../src/ruler/corrections/ask-ingesters.ts";
 import { LiveIo } from "../../src/ruler/eval/rule-io.ts";
 import { TenantMetrics } from "../../src/ruler/metrics.ts";
 import type { Notification } from "../../src/ruler/notify/types.ts";
@@ -32,11 +38,16 @@ import { SeriesAppender } from "../../src/write/series.ts";
 
 await xxhashLoaded;
 
-interface Parts {
+interface Process {
   readonly cluster: Cluster;
   readonly rings: Rings;
-  readonly limits: LimitsSource;
   readonly bucket: Bucket;
+}
+
+interface Parts {
+  readonly limits: LimitsSource;
+  readonly indexes: BucketIndexes;
+  readonly clientFor: (member: Member) => ArrivalReader;
   readonly queryable: Queryable;
   readonly appender: Appender;
   readonly notify: (alert: Notification) => void;
@@ -48,11 +59,17 @@ export class SimRuler {
   readonly ruler: Ruler;
   readonly ring: RulerRing;
   readonly clock: Clock;
+  readonly queries: Querier;
   readonly #member: RingMember;
 
-  constructor({ config, machine, registry }: Context, parts: Parts) {
-    const { cluster, rings, limits, bucket, queryable } = parts;
+  constructor(
+    { config, machine, registry }: Context,
+    { cluster, rings, bucket }: Process,
+    parts: Parts,
+  ) {
+    const { limits, indexes, clientFor } = parts;
     const { clock, logger } = machine;
+    const queryable = new JoinedParts(parts.queryable, clock);
     const threads = { runWithin: async (_turn: string, job: QueryJob) => runQuery(job) };
     // The queries of rules use neither the queue nor the metrics.
     const deps = { queryable, threads, limits, clock, slicer: new TimeSlicer(clock) };
@@ -66,7 +83,9 @@ export class SimRuler {
     const observed = new ObservedAppender(parts.appender);
     observed.observer = outages;
     const appender = new SeriesAppender(forRuleResults(observed));
+    const deletedTenants = new DeletedTenants(shared);
     this.clock = clock;
+    this.queries = queries;
     this.#member = rings.shardingMember("ruler");
     this.ring = new RulerRing(rings.ruler, cluster.rulerReachability);
     this.ruler = new Ruler(options, {
@@ -88,7 +107,22 @@ export class SimRuler {
         stop: async () => {},
       },
       source: new BucketRules(bucket, clock, 300),
-      deletedTenants: new DeletedTenants(shared),
+      deletedTenants,
+      corrections: {
+        ask: arrivalCalls({ ring: rings.ingester, limits, clock, clientFor }),
+        stored: queries,
+        appender,
+        evaluation: querierOptions(config),
+        directory: "data/backfill",
+        files: machine.fileSystem,
+        random: machine.random,
+        bucket,
+        indexes,
+        deletedTenants,
+        deletions: { of: async () => ({ cuts: new DeletedIntervals([]), version: "" }) },
+        updateIndex: async () => {},
+        hasOldMembers: () => false,
+      },
       liveRulers: () => this.ring.live.map(({ instance }) => instance.id),
       progressOf: () => Promise.reject(new Error("no group of the model reads another")),
       senderProgress: () => [],

@@ -48,7 +48,7 @@ test("the overview has alerts, every kind of problem, and duration against inter
   assert.match(body, /<a href="\.\.\/ruler\/rules">Rules<\/a>/);
 });
 
-test("missed evaluations show only where there are any, with backfill for recording rules", async () => {
+test("missed evaluations show only where there are any", async () => {
   const rules = [rule("Down", "up == 0", { type: "alerting" })];
   const get = pageOf(
     fakeRules([
@@ -58,14 +58,14 @@ test("missed evaluations show only where there are any, with backfill for record
     ]),
   );
   const expected = [
-    "ok shop / a 1,200 evaluations missed on its current ruler Fill the gaps with muninn tool rules backfill 1 250 ms of 1m 20s ago",
+    "ok shop / a 1,200 evaluations missed on its current ruler 1 250 ms of 1m 20s ago",
     "ok shop / b 1 evaluation missed on its current ruler 1 250 ms of 1m 20s ago",
   ];
   const { body } = await get("tenant=team-a");
   assert.deepEqual(rows(body, "missed"), expected);
   assert.match(body, /show=missed/);
   assert.deepEqual(rows((await get("tenant=team-a&group=a")).body, "groups"), [expected[0]]);
-  assert.doesNotMatch((await get("tenant=team-a&group=c")).body, /missed|backfill/);
+  assert.doesNotMatch((await get("tenant=team-a&group=c")).body, /missed/);
   assert.equal(
     (await get("tenant=team-a", JSON_ACCEPTED)).json().groups[0].missedEvaluations,
     1200,

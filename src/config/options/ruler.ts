@@ -55,7 +55,7 @@ export const rulerOptions = {
   maxCatchUpMs: duration({
     yaml: "ruler.max_catch_up",
     default: "30m",
-    doc: "How far back missed evaluations are made up. 0 makes up none.",
+    doc: "How far back missed evaluations are made up in order, with their alerts. 0 makes up none. Corrections fill in older steps of recording rules.",
   }),
   forOutageToleranceMs: duration({
     yaml: "ruler.for_outage_tolerance",

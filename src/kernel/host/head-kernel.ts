@@ -6,7 +6,6 @@ import { type FailoverOptions, setFailover } from "./head-failover.ts";
 import {
   type AreaExports,
   asBytes,
-  fromInt64,
   HeadMemory,
   INT64_MAX,
   INT64_MIN,
@@ -280,7 +279,12 @@ export class HeadKernel {
   }
 
   #beginAppend(options: AppendOptions): void {
-    const { oldBeforeMs = -Infinity, lateBeforeMs = -Infinity, zerosFromMs = -Infinity, perMetric } = options;
+    const {
+      oldBeforeMs = -Infinity,
+      lateBeforeMs = -Infinity,
+      zerosFromMs = -Infinity,
+      perMetric,
+    } = options;
     setFailover(this.#kernel, this.#memory, options);
     const exempt = perMetric?.exempt.length ? Buffer.from(`${perMetric.exempt.join()},`) : EMPTY;
     const at = this.#kernel.limitSeriesPerMetric(

@@ -17,16 +17,21 @@ export interface PackedVector {
   readonly values: Float64Array;
   /** By index, in place of the value. */
   readonly histograms: ReadonlyMap<number, HistogramRecord>;
+  /** A range query has a value for each point, and those of series i end at `ends[i]`. */
+  readonly points?: { readonly ends: Uint32Array; readonly timesMs: Float64Array };
 }
 
 export interface Sample {
   readonly labels: Labels;
   readonly value: number | Histogram;
+  /** Only a range query sets it. The samples of a series are then together, and share their `labels`. */
+  readonly timeMs?: number;
 }
 
 /** About what a series takes once it is unpacked, and each of its labels. */
 const SERIES_BYTES = 96;
 const LABEL_BYTES = 12;
+const POINT_BYTES = 12;
 const SERIES_PER_STEP = 512;
 
 /** A scalar becomes one sample without labels. `checkSize` is told the size first, and may throw. */
@@ -36,6 +41,7 @@ export function packVector(data: ResultData, checkSize: (bytes: number) => void)
     const values = Float64Array.of(data.value);
     return { names: [], texts: [], ...columns, values, histograms: new Map() };
   }
+  if (data.kind === "grid") return packGrid(data, checkSize);
   if (data.kind !== "vector") {
     throw new OpError("execution", "rule result is not a vector or scalar");
   }
@@ -75,26 +81,59 @@ export function packVector(data: ResultData, checkSize: (bytes: number) => void)
   return { names, texts, refs, offsets, values, histograms };
 }
 
+function packGrid(
+  { table, grid, series }: ResultData & { readonly kind: "grid" },
+  checkSize: (bytes: number) => void,
+): PackedVector {
+  const ends = new Uint32Array(series.length);
+  let count = 0;
+  for (const [at, one] of series.entries())
+    ends[at] = count += one.steps.length + (one.histograms?.length ?? 0);
+  const instant = { labels: series.map(({ labels }) => labels), values: new Float64Array(0) };
+  const labels = packVector(
+    { kind: "vector", table, timeMs: grid.startMs, ...instant, histograms: new Map() },
+    (bytes) => checkSize(bytes + POINT_BYTES * count),
+  );
+  const [values, timesMs] = [new Float64Array(count), new Float64Array(count)];
+  const histograms = new Map<number, HistogramRecord>();
+  let end = 0;
+  for (const one of series) {
+    values.set(one.values.subarray(0, one.steps.length), end);
+    for (const step of one.steps) timesMs[end++] = grid.startMs + step * grid.stepMs;
+    for (const { timeMs, record } of one.histograms ?? []) {
+      histograms.set(end, Uint8Array.from(record));
+      timesMs[end++] = timeMs;
+    }
+  }
+  return { ...labels, values, histograms, points: { ends, timesMs } };
+}
+
 /** About what `unpackVector` allocates. */
-export function unpackedBytes({ names, refs, values, histograms }: PackedVector): number {
-  let bytes = 2 * SERIES_BYTES * values.length + LABEL_BYTES * refs.length + 40 * names.length;
+export function unpackedBytes({ names, refs, values, offsets, histograms }: PackedVector): number {
+  let bytes =
+    SERIES_BYTES * (offsets.length - 1 + values.length) +
+    LABEL_BYTES * refs.length +
+    40 * names.length;
   for (const record of histograms.values()) bytes += 2 * record.length;
   return bytes;
 }
 
 export function* unpackVector(vector: PackedVector): Work<Sample[]> {
-  const { names, texts, refs, offsets, values, histograms } = vector;
+  const { names, texts, refs, offsets, values, histograms, points } = vector;
   const pairs: Label[] = [];
   const samples: Sample[] = [];
-  for (let at = 0; at < values.length; at++) {
-    if (at % SERIES_PER_STEP === SERIES_PER_STEP - 1) yield;
+  for (let at = 0; at + 1 < offsets.length; at++) {
     const labels: Label[] = [];
     for (let next = offsets[at]!; next < offsets[at + 1]!; next++) {
       const ref = refs[next]!;
       labels.push((pairs[ref] ??= { name: names[ref]!, value: texts[ref]! }));
     }
-    const record = histograms.get(at);
-    samples.push({ labels, value: record === undefined ? values[at]! : histogramOfRecord(record) });
+    for (let point = samples.length; point < (points?.ends[at] ?? at + 1); point++) {
+      if (point % SERIES_PER_STEP === SERIES_PER_STEP - 1) yield;
+      const record = histograms.get(point);
+      const value = record === undefined ? values[point]! : histogramOfRecord(record);
+      samples.push(points ? { labels, value, timeMs: points.timesMs[point]! } : { labels, value });
+    }
   }
   return samples;
 }

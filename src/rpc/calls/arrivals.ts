@@ -16,7 +16,11 @@ export interface ArrivalsResponse extends Arrivals {
 }
 
 export interface ArrivalReader {
-  arrivals(tenant: string, request: ArrivalsRequest, signal?: AbortSignal): Promise<ArrivalsResponse>;
+  arrivals(
+    tenant: string,
+    request: ArrivalsRequest,
+    signal?: AbortSignal,
+  ): Promise<ArrivalsResponse>;
 }
 
 export const ARRIVALS_TIMEOUT_MS = 10_000;

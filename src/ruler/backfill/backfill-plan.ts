@@ -21,7 +21,7 @@ export function refusal(message: string): OpError {
   return new OpError("backfill-refused", message);
 }
 
-/** Stored samples cannot be corrected, so a doubt is a refusal unless the request accepts it. Returns the warnings. */
+/** A doubt is a refusal unless the request accepts it. Returns the warnings. */
 export function accepted(doubt: string | undefined, isAllowed: boolean): string[] {
   if (doubt === undefined) return [];
   if (isAllowed) return [`results may be missing or inexact: ${doubt}`];

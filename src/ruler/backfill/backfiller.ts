@@ -1,39 +1,37 @@
 /**
- * One step of a backfill (docs/rules/rules.md#backfill): evaluates from the cursor on and stores one block.
- * A repeated step stores the same samples under a new ULID; queries and compaction deduplicate them.
+ * One step of a backfill (docs/rules/rules.md#backfill): compares from the cursor on, and stores the differences as one block.
+ * A repeated step stores the same samples again, or none if the first block can be read already.
  */
-import { errorMessage, OpError } from "../../base/errors.ts";
-import type { FileSystem } from "../../base/file-system.ts";
-import type { Logger } from "../../base/logger.ts";
+import { OpError } from "../../base/errors.ts";
 import { ProcessMemory } from "../../base/process-memory.ts";
-import type { Random } from "../../base/random.ts";
 import { pause } from "../../base/time-slicer.ts";
-import { newUlid } from "../../base/ulid.ts";
 import type { BucketIndex } from "../../blocks/bucket-index.ts";
 import type { BucketIndexes } from "../../blocks/bucket-indexes.ts";
-import type { DeletedTenants } from "../../blocks/deleted-tenants.ts";
 import { DeletedIntervals } from "../../blocks/deletions/deleted-intervals.ts";
 import { readDeletions } from "../../blocks/deletions/deletions-store.ts";
 import { pendingDeletionText } from "../../blocks/deletions/pending-writes.ts";
 import { blockFile, META_FILE } from "../../blocks/layout.ts";
-import { uploadBlock } from "../../blocks/upload-block.ts";
-import type { Bucket } from "../../objstore/bucket.ts";
-import { writeBlock } from "../../tsdb/block/block-writer.ts";
-import { formatBlockMeta } from "../../tsdb/block/format-block-meta.ts";
-import { discardBlockOutput } from "../../tsdb/data-remover.ts";
+import { expiredInput, expiredResult } from "../corrections/expired.ts";
+import {
+  BACKFILL_SOURCE,
+  mustNotBeDeleted,
+  type RuleBlockDependencies,
+  storeBlock,
+} from "../corrections/rule-blocks.ts";
+import type { Evaluation } from "../corrections/rule-reads.ts";
+import { RuleTexts } from "../corrections/rule-texts.ts";
+import type { SampleBuffer } from "../corrections/sample-buffer.ts";
 import { Claim } from "../memory.ts";
 import { type GroupPlan, planGroup } from "../plan.ts";
 import type { StoredGroup } from "../store/source.ts";
 import { accepted, checkCursor, firstCursor, passesOf, refusal } from "./backfill-plan.ts";
 import { evaluateRange, type RangeDependencies } from "./evaluate-range.ts";
-import { type Evaluation, expiredInput, expiredResult } from "./expired.ts";
 import {
   type BackfillRequest,
   type BackfillResponse,
   CURSOR_BLOCKS_MAX,
   type Cursor,
 } from "./protocol.ts";
-import type { SampleBuffer } from "./sample-buffer.ts";
 
 export interface BackfillerOptions {
   /** This ruler's own. */
@@ -49,22 +47,20 @@ export interface BackfillerOptions {
   readonly indexDelayMs: number;
   /** Those of the querier, which say how far back a rule reads. */
   readonly evaluation: Evaluation;
-  readonly stepBytesMax?: number;
+  readonly stepEvaluationsMax?: number;
 }
 
-export interface BackfillerDependencies extends RangeDependencies {
-  readonly bucket: Bucket;
-  readonly files: FileSystem;
-  readonly random: Random;
-  readonly logger: Logger;
+export interface BackfillerDependencies extends RangeDependencies, RuleBlockDependencies {
   /** Those that `queries` reads. */
   readonly indexes: Pick<BucketIndexes, "get" | "reload">;
-  readonly deletedTenants: Pick<DeletedTenants, "isDeleting">;
-  /** Writes the bucket index ahead of time, if this process has the tenant's compactor. */
-  readonly updateIndex: (tenant: string) => Promise<void>;
+  /** Members of the previous release would count each revision as a series. */
+  readonly hasOldMembers: () => boolean;
 }
 
-type Work = Pick<BackfillResponse, "samples" | "gaps" | "warnings" | "block">;
+type Work = Pick<
+  BackfillResponse,
+  "samples" | "unchanged" | "replaced" | "gaps" | "warnings" | "block"
+>;
 
 interface Slot {
   readonly directory: string;
@@ -151,9 +147,7 @@ export class Backfiller {
     for (const [flag, isAllowed] of Object.entries(allowedBy)) {
       if (!isAllowed) throw refusal(`backfill is disabled for this tenant by ${flag}`);
     }
-    if (await this.#deps.deletedTenants.isDeleting(tenant)) {
-      throw new OpError("tenant-deleted", `tenant ${tenant} is being deleted`);
-    }
+    await mustNotBeDeleted(tenant, this.#deps);
   }
 
   async #inSlot<Result>(tenant: string, run: (slot: Slot) => Promise<Result>): Promise<Result> {
@@ -175,17 +169,18 @@ export class Backfiller {
   async #run(
     plan: GroupPlan,
     rules: GroupPlan["rules"],
-    { next_ms: fromMs, last_ms: lastMs }: Cursor,
+    { first_ms: firstMs, next_ms: fromMs, last_ms: lastMs }: Cursor,
     request: BackfillRequest,
     { directory, claim, signal }: Slot & { readonly signal: AbortSignal },
   ): Promise<Work & { readonly nextMs: number }> {
-    const { federationEnabled, stepBytesMax: bytesMax = STEP_BYTES_MAX } = this.#options;
-    const untilMs = Math.min(lastMs, (Math.floor(fromMs / DAY_MS) + 1) * DAY_MS - 1);
-    const bounds = { fromMs, untilMs, durationMaxMs: STEP_MS, bytesMax };
+    const { federationEnabled, evaluation, stepEvaluationsMax = Infinity } = this.#options;
+    const dayEndMs = (Math.floor(fromMs / DAY_MS) + 1) * DAY_MS - 1;
+    const untilMs = Math.min(lastMs, dayEndMs, fromMs + (stepEvaluationsMax - 1) * plan.intervalMs);
+    const bounds = { fromMs, untilMs, durationMaxMs: STEP_MS, bytesMax: STEP_BYTES_MAX };
     const options = { ...bounds, rules, allowGaps: request.allow_gaps, federationEnabled, signal };
     const { buffer, approximate, ...rest } = await evaluateRange(
       plan,
-      { ...options, claim },
+      { ...options, evaluation, claim },
       this.#deps,
     );
     const times = { fromMs: buffer.minTimeMs, nowMs: this.#deps.clock.nowMs() };
@@ -196,7 +191,20 @@ export class Backfiller {
     const work = { ...rest, warnings, samples: buffer.sampleCount };
     await this.#checkDeletions(plan.stored.tenant, buffer);
     if (request.dry_run || buffer.isEmpty) return work;
-    return { ...work, block: await this.#store(plan.stored, buffer, directory) };
+    if (rest.replaced > 0 && this.#deps.hasOldMembers())
+      throw refusal(
+        "stored values cannot be replaced while a member runs release 0.5.0; finish the upgrade first",
+      );
+    // The group's owner reads this once it sees the block, and corrects these steps with this text from then on.
+    const backfilled = {
+      steps: [firstMs, lastMs] as const,
+      rules: passesOf(plan, request.rules)
+        .flat()
+        .map(({ name }) => name),
+    };
+    await new RuleTexts(this.#deps.bucket).write({ plan, backfilled }, signal);
+    const target = { directory, source: BACKFILL_SOURCE };
+    return { ...work, block: await storeBlock(plan.stored, buffer, target, this.#deps) };
   }
 
   /** A series deletion that is still active would silently take the new samples too. */
@@ -212,41 +220,6 @@ export class Backfiller {
         }
       }
     }
-  }
-
-  /** Goes on if the client disconnects, which would otherwise leave a partial block. */
-  async #store(stored: StoredGroup, buffer: SampleBuffer, directory: string): Promise<string> {
-    const { bucket, files, clock, random, logger, indexes } = this.#deps;
-    const { tenant, namespace, name } = stored;
-    const ulid = newUlid(clock.nowMs(), random);
-    const meta = await writeBlock(files, directory, buffer, {
-      ulid,
-      minTimeMs: buffer.minTimeMs,
-      maxTimeMs: buffer.maxTimeMs + 1,
-      compaction: { level: 1, sources: [ulid] },
-      // As an uploaded block, it is also read for times that are otherwise left to ingesters.
-      thanos: { labels: {}, resolutionMs: 0, source: "upload" },
-    }).catch((cause: unknown) => {
-      const text = `cannot write a block under -data-dir: ${errorMessage(cause)}`;
-      throw new OpError("backfill-incomplete", text, {}, { cause });
-    });
-    try {
-      await this.#checkTenant(tenant);
-      const metaJson = formatBlockMeta(meta);
-      await uploadBlock({ tenant, ulid, directory, metaJson }, { bucket, files });
-    } finally {
-      await discardBlockOutput(files, directory);
-    }
-    const fields = { user: tenant, namespace, group: name, block: ulid };
-    logger.info({ ...fields, samples: buffer.sampleCount }, "stored a backfilled block");
-    try {
-      await this.#deps.updateIndex(tenant);
-      await indexes.reload(tenant);
-    } catch (err) {
-      const text = "a backfilled block becomes visible with the next bucket index update";
-      logger.warn({ ...fields, err }, text);
-    }
-    return ulid;
   }
 
   /** Whether this process' queries read the samples of these blocks. */

@@ -1,27 +1,37 @@
-/** Evaluates recording rules at past times with the live ruler's evaluator, and keeps what it would write. */
-
+/** Compares the rules of one pass with what is stored, from a time on, and collects the differences for a block. */
 import { Registry } from "prom-client";
-import { OpError } from "../../base/errors.ts";
-import type { ProcessMemory } from "../../base/process-memory.ts";
+import { errorMessage, OpError } from "../../base/errors.ts";
+import { ProcessMemory } from "../../base/process-memory.ts";
 import { timeText } from "../../base/time-text.ts";
 import { isApproximateNote } from "../../promql/engine/approximate.ts";
-import type { HiddenSamples } from "../../query/vector-service.ts";
-import type { RejectedSamples } from "../../rpc/ingester.ts";
-import { TIED_VALUES } from "../../storage/warnings.ts";
-import type { TypedSeries } from "../../write/series.ts";
-import { GroupEvaluator } from "../eval/group-evaluator.ts";
-import { doubtOf, LiveIo, type LiveIoDependencies, type RuleIo } from "../eval/rule-io.ts";
+import type { StoredSeriesService } from "../../query/vector-service.ts";
+import {
+  type CompareContext,
+  type Comparison,
+  compare,
+  type Difference,
+} from "../corrections/compare.ts";
+import { blockRevision } from "../corrections/rule-blocks.ts";
+import type { Evaluation } from "../corrections/rule-reads.ts";
+import { SampleBuffer } from "../corrections/sample-buffer.ts";
+import { type Span, stepCount } from "../corrections/steps.ts";
+import { undecidable } from "../corrections/undecidable.ts";
+import { WindowSize, withMemory } from "../corrections/window.ts";
+import { pacer } from "../eval/pace.ts";
+import { LiveIo, type LiveIoDependencies } from "../eval/rule-io.ts";
+import type { PlannedRule } from "../inputs.ts";
 import type { Claim } from "../memory.ts";
 import { TenantMetrics } from "../metrics.ts";
 import type { GroupPlan } from "../plan.ts";
 import { quoted } from "../rules/subject.ts";
 import type { Rule } from "../rules/types.ts";
-import { laterSamples } from "./later-rules.ts";
-import { SampleBuffer } from "./sample-buffer.ts";
 
-export type RangeDependencies = Omit<LiveIoDependencies, "appender" | "metrics"> & {
+export interface RangeDependencies extends Omit<LiveIoDependencies, "appender" | "metrics"> {
+  readonly stored: StoredSeriesService;
+  /** Returns the tenant's rules that write this metric name. */
+  readonly writersOf: (tenant: string, name: string) => readonly PlannedRule[];
   readonly memory?: ProcessMemory | undefined;
-};
+}
 
 export interface RangeOptions {
   /** Those of the group's rules that are evaluated. */
@@ -29,13 +39,14 @@ export interface RangeOptions {
   /** Times of samples. */
   readonly fromMs: number;
   readonly untilMs: number;
-  /** It stops early after so long, or when the samples after the first evaluation take so much memory. */
+  /** It stops early after so long, or when the differences take so much memory. */
   readonly durationMaxMs: number;
   readonly bytesMax: number;
   /** A rule that fails by itself leaves a gap, as it does live. */
   readonly allowGaps: boolean;
   readonly federationEnabled: boolean;
-  /** Holds the memory of the samples. It also stops early when that cannot grow. */
+  readonly evaluation: Evaluation;
+  /** Holds the memory of the differences. It also stops early when that cannot grow. */
   readonly claim: Claim;
   readonly signal: AbortSignal;
 }
@@ -45,32 +56,34 @@ export interface EvaluatedRange {
   /** The first time that was not evaluated. */
   readonly nextMs: number;
   readonly gaps: number;
+  /** These count the stored samples that were right, and those that the buffer replaces or withdraws. */
+  readonly unchanged: number;
+  readonly replaced: number;
   /** The first rule that has read downsampled data for want of raw samples, as a message. */
   readonly approximate: string | undefined;
   readonly warnings: string[];
 }
 
-interface Failure {
-  readonly text: string;
-  readonly isOwn: boolean;
-}
-
-const READS_LATER =
-  "reads a later rule: its results may differ from live ones if anything else writes series with that name and labels";
 const WARNINGS_MAX = 10;
-/** Covers the lookback down to an interval of a second. The step's time limit does not apply to these. */
+/** Covers the lookback down to an interval of a second. */
 const EARLIER_EVALUATIONS_MAX = 300;
 
-/** Evaluates at least once. */
+/** Evaluates at least one step. */
 export async function evaluateRange(
   plan: GroupPlan,
   options: RangeOptions,
   deps: RangeDependencies,
 ): Promise<EvaluatedRange> {
-  const { fromMs, untilMs, claim, signal } = options;
-  const { intervalMs, offsetMs } = plan;
-  const { clock, memory } = deps;
+  const { untilMs, claim, signal, federationEnabled } = options;
+  const { clock } = deps;
+  // Its failures must not show in the live ruler's metrics, on which operators alert.
+  const metrics = new TenantMetrics(new Registry());
+  const io = new LiveIo(
+    { maxConcurrent: 1, federationEnabled, writeEnabled: false },
+    { ...deps, metrics, appender: { append: async () => [] } },
+  );
   const buffer = new SampleBuffer();
+  const result = { nextMs: options.fromMs, gaps: 0, unchanged: 0, replaced: 0 };
   const warnings = new Set<string>();
   const warn = (text: string): void => {
     const isShown = warnings.size < WARNINGS_MAX || warnings.has(text);
@@ -78,109 +91,108 @@ export async function evaluateRange(
       isShown ? text : `a step had more than ${WARNINGS_MAX} warnings; the others are not shown`,
     );
   };
-  let failures: Failure[] = [];
   let approximate: string | undefined;
-  const io = bufferedIo(plan, buffer, options, deps);
-  const hiddenFrom = (rule: Rule, timeMs: number): HiddenSamples =>
-    laterSamples(plan, rule, timeMs, () => warn(`rule ${quoted(rule.name)} ${READS_LATER}`));
-  const newEvaluator = (): GroupEvaluator =>
-    new GroupEvaluator(
-      { ...plan, rules: options.rules },
-      {
-        io,
-        clock,
-        memory,
-        hiddenFrom,
-        options: { externalUrl: "", forGracePeriodMs: Infinity },
-        onRule: ({ rule, last }, failure) => {
-          if (last === undefined) return;
-          const subject = `rule ${quoted(rule.name)}`;
-          if (last.timeMs - offsetMs >= fromMs && last.warnings.some(isApproximateNote))
-            approximate ??= `only downsampled data is left of the inputs of ${subject}`;
-          for (const warning of last.warnings) warn(`${subject}: ${warning}`);
-          if (failure === undefined) return;
-          const text = `${subject} failed at ${timeText(last.timeMs - offsetMs)}: ${last.error}`;
-          failures.push({ text, isOwn: failure === "user" });
-        },
+
+  const add = async (steps: Span, found: ReadonlyMap<Rule, Comparison>): Promise<void> => {
+    const kept: Difference[][] = [];
+    for (const [rule, { differences, failures, unchanged, ...rest }] of found) {
+      const subject = `rule ${quoted(rule.name)}`;
+      for (const [timeMs, error] of [...failures].sort(([left], [right]) => left - right)) {
+        const text = `${subject} failed at ${timeText(timeMs)}: ${error}`;
+        if (!options.allowGaps) throw new OpError("backfill-rule-failed", text);
+        if (result.gaps++ === 0) warnings.add(text);
+      }
+      for (const warning of rest.warnings) warn(`${subject}: ${warning}`);
+      const isApproximate = rest.warnings.values().some(isApproximateNote);
+      if (isApproximate)
+        approximate ??= `only downsampled data is left of the inputs of ${subject}`;
+      const facts = {
+        ...deps,
+        evaluation: options.evaluation,
+        nowMs: clock.nowMs(),
+        deletions: [],
+      };
+      const expiredMs = isApproximate
+        ? Infinity
+        : undecidable({ plan, rule }, steps, facts)[0]?.steps[1];
+      // A stored value was made from the whole input, so a result from what is left only fills gaps.
+      kept.push(
+        differences.filter(({ timeMs, revision }) => revision === 0 || timeMs > (expiredMs ?? -1)),
+      );
+      result.unchanged += unchanged;
+    }
+    const nowMs = clock.nowMs();
+    const all = kept.flat();
+    result.replaced += all.filter(({ revision }) => revision > 0).length;
+    await buffer.addAll(
+      all,
+      (revision) => revision && blockRevision(revision, nowMs),
+      pacer(clock, signal),
+    );
+  };
+
+  const size = new WindowSize();
+  const deadlineMs = clock.monotonicMs() + options.durationMaxMs;
+  for (let hasRoom = true; hasRoom && result.nextMs <= untilMs;) {
+    const steps = size.firstOf(plan, [result.nextMs, untilMs]);
+    const startMs = clock.monotonicMs();
+    const isDone = await withMemory(
+      deps.memory ?? new ProcessMemory(),
+      plan.stored.tenant,
+      async (reserve) => {
+        const context = {
+          ...deps,
+          io,
+          signal,
+          reserve,
+          evaluation: options.evaluation,
+          failuresMax: Infinity,
+        };
+        const found = new Map<Rule, Comparison>();
+        for (const rule of options.rules) {
+          try {
+            found.set(rule, await compareFrom({ plan, rule }, steps, context));
+          } catch (error) {
+            signal.throwIfAborted();
+            if (size.shrinksAfter(error, stepCount(plan, steps))) return false;
+            const text = `rule ${quoted(rule.name)} failed at ${timeText(steps[0])}: ${errorMessage(error)}`;
+            throw new OpError("backfill-incomplete", text, {}, { cause: error });
+          }
+        }
+        await add(steps, found);
+        const seriesCount = found.values().reduce((sum, one) => sum + one.seriesCount, 1);
+        size.note(stepCount(plan, steps), seriesCount, clock.monotonicMs() - startMs);
+        return true;
       },
     );
-  let evaluator = newEvaluator();
-  const evaluate = async (timeMs: number): Promise<Failure[]> => {
-    failures = [];
-    await evaluator.evaluate({ timeMs: timeMs + offsetMs, signal, mayMiss: true });
-    const outage = failures.find(({ isOwn }) => !isOwn);
-    if (outage !== undefined) throw new OpError("backfill-incomplete", outage.text);
-    return failures;
-  };
-
-  try {
-    // Stale markers are for the series of the last successful evaluation, which lies before the range.
-    if ((await evaluate(fromMs - intervalMs)).length > 0) {
-      evaluator.close();
-      evaluator = newEvaluator();
-      const count = Math.min(EARLIER_EVALUATIONS_MAX, Math.ceil(plan.lookbackMs / intervalMs));
-      for (let back = count; back > 0; back--) await evaluate(fromMs - back * intervalMs);
-    }
-
-    const deadlineMs = clock.monotonicMs() + options.durationMaxMs;
-    let bytesMax: number | undefined;
-    let nextMs = fromMs;
-    let gaps = 0;
-    let hasRoom = true;
-    do {
-      for (const { text } of await evaluate(nextMs)) {
-        if (!options.allowGaps) throw new OpError("backfill-rule-failed", text);
-        if (gaps++ === 0) warnings.add(text);
-      }
-      nextMs += intervalMs;
-      bytesMax ??= buffer.sizeBytes + options.bytesMax;
-      // The rules' own memory covers one evaluation, so this only has to follow.
-      hasRoom = buffer.sizeBytes < bytesMax && claim.tryAdd(buffer.sizeBytes - claim.bytes);
-      claim.set(buffer.sizeBytes);
-    } while (nextMs <= untilMs && hasRoom && clock.monotonicMs() < deadlineMs);
-    return { buffer, nextMs, gaps, approximate, warnings: [...warnings] };
-  } finally {
-    evaluator.close();
+    if (!isDone) continue;
+    result.nextMs = steps[1] + plan.intervalMs;
+    hasRoom =
+      buffer.sizeBytes < options.bytesMax &&
+      claim.tryAdd(buffer.sizeBytes - claim.bytes) &&
+      clock.monotonicMs() < deadlineMs;
+    claim.set(buffer.sizeBytes);
   }
+  return { ...result, buffer, approximate, warnings: [...warnings] };
 }
 
-/** The live ruler's checks of labels and histograms, with a buffer in place of the ingesters. */
-function bufferedIo(
-  { limits }: GroupPlan,
-  buffer: SampleBuffer,
-  { fromMs, federationEnabled }: RangeOptions,
-  deps: RangeDependencies,
-): RuleIo {
-  const append = async (_: string, series: readonly TypedSeries[]): Promise<RejectedSamples[]> => {
-    const rejected: RejectedSamples[] = [];
-    for (const [seriesIndex, { labels, samples }] of series.entries()) {
-      for (const { timestampMs, value } of samples) {
-        if (timestampMs < fromMs || buffer.add({ labels, value }, timestampMs)) continue;
-        rejected.push({ seriesIndex, reason: "sample-duplicate-timestamp", count: 1, timestampMs });
-      }
-    }
-    return rejected;
+/** Stale markers are for the series of the last successful evaluation, whose block may not be readable yet. */
+async function compareFrom(
+  { plan, rule }: PlannedRule,
+  steps: Span,
+  context: CompareContext & Pick<RangeDependencies, "writersOf">,
+): Promise<Comparison> {
+  const namesakes = context.writersOf(plan.stored.tenant, rule.name);
+  const subject = {
+    plan,
+    rule,
+    steps,
+    inForce: [0, Infinity] as const,
+    isBackfill: true,
+    namesakes,
   };
-  // Its failures must not show in the live ruler's metrics, on which operators alert.
-  const metrics = new TenantMetrics(new Registry());
-  const live = new LiveIo(
-    { maxConcurrent: 1, federationEnabled, writeEnabled: true },
-    { ...deps, metrics, appender: { append } },
-  );
-  return {
-    inTurn: (_tenant, _signal, run) => run(),
-    write: (tenant, points, timeMs) => live.write(tenant, points, timeMs),
-    query: async (group, request, signal) => {
-      const result = await live.query(group, request, signal);
-      // Unlike a live rule, a backfill can wait until the value is decided.
-      const doubt = doubtOf(result) ?? result.warnings.find((one) => one.includes(TIED_VALUES));
-      if (doubt !== undefined) {
-        throw new OpError("backfill-incomplete", `its result may be incomplete: ${doubt}`);
-      }
-      const seriesMax = limits.maxGlobalSeriesPerUser || Infinity;
-      if (result.samples.length <= seriesMax) return result;
-      const text = `its ${result.samples.length} series exceed max_global_series_per_user`;
-      throw new OpError("execution", text);
-    },
-  };
+  const found = await compare({ ...subject, leadMs: steps[0] - plan.intervalMs }, context);
+  if (!found.hasLeadFailed || found.failures.size === stepCount(plan, steps)) return found;
+  const count = Math.min(EARLIER_EVALUATIONS_MAX, Math.ceil(plan.lookbackMs / plan.intervalMs));
+  return await compare({ ...subject, leadMs: steps[0] - count * plan.intervalMs }, context);
 }

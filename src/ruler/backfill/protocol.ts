@@ -49,6 +49,9 @@ export const RESPONSE = z.object({
   passes: z.array(z.array(z.string())),
   /** The rest is of this step alone. */
   samples: z.number(),
+  /** These count the stored samples that were right, and those that were replaced or withdrawn. */
+  unchanged: z.number().optional(),
+  replaced: z.number().optional(),
   gaps: z.number(),
   block: z.string().optional(),
   warnings: z.array(z.string()),

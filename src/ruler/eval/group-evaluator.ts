@@ -5,7 +5,7 @@ import { ProcessMemory } from "../../base/process-memory.ts";
 import { finish, type Work } from "../../base/work.ts";
 import type { Labels } from "../../model/labels.ts";
 import type { Sample } from "../../promql/engine/result-vector.ts";
-import type { HiddenSamples, VectorRequest } from "../../query/vector-service.ts";
+import type { VectorRequest } from "../../query/vector-service.ts";
 import { Claim } from "../memory.ts";
 import { type GroupPlan, LOOKBACK_MS } from "../plan.ts";
 import type { Rule } from "../rules/types.ts";
@@ -25,7 +25,13 @@ import {
   reasonOf,
 } from "./rule-io.ts";
 import { lacksMemory, RuleMemory } from "./rule-memory.ts";
-import { alertOutput, type Output, recordedOutput, recordedSeries } from "./rule-output.ts";
+import {
+  alertOutput,
+  type Output,
+  overLimitText,
+  recordedOutput,
+  recordedSeries,
+} from "./rule-output.ts";
 import { bytesOfState, carryOver, type Outcome, type RuleState } from "./rule-state.ts";
 
 export interface EvaluatorDependencies {
@@ -38,8 +44,8 @@ export interface EvaluatorDependencies {
   readonly onRule: (state: RuleState, failure: "user" | "operator" | undefined) => void;
   /** Called when a rule has no result for this time because storage failed. */
   readonly onMissed?: (timeMs: number) => void;
-  /** Returns samples to hide from a rule's query. A backfill that runs only some of the rules needs this. */
-  readonly hiddenFrom?: (rule: Rule, timeMs: number) => HiddenSamples;
+  /** Called when a recording rule uses a result that may lack samples. */
+  readonly onDoubt?: (timeMs: number) => void;
 }
 
 export interface Attempt {
@@ -223,11 +229,11 @@ export class GroupEvaluator {
   }
 
   async #query(state: RuleState, step: Step): Promise<readonly Sample[]> {
-    const { io, hiddenFrom } = this.#deps;
-    const hidden = hiddenFrom?.(state.rule, step.timeMs);
-    const request = { query: state.rule.expr, timeMs: step.sampleMs, hidden, ...sized(step) };
+    const { io, onDoubt } = this.#deps;
+    const request = { query: state.rule.expr, timeMs: step.sampleMs, ...sized(step) };
     const result = await io.query(this.#plan.stored, request, step.signal);
     this.#trust(state, result);
+    if (state.rule.kind === "record" && this.#doubted.has(state)) onDoubt?.(step.timeMs);
     step.fetchedSeries = result.fetchedSeries;
     for (const warning of result.warnings) step.warnings.push(warning);
     return result.samples;
@@ -389,5 +395,5 @@ function sized({ memory }: Step): Pick<VectorRequest, "checkSize"> {
 }
 
 function overLimit(limit: number, count: number, what: "series" | "alerts"): OpError {
-  return new OpError("execution", `exceeded limit of ${limit} with ${count} ${what}`);
+  return new OpError("execution", overLimitText(limit, count, what));
 }

@@ -212,11 +212,11 @@ export class LiveIo implements RuleIo {
   ): Promise<void> {
     const limits = this.#deps.limits.forTenant(tenant);
     const series: TypedSeries[] = [];
-    for (const { labels, value: result } of points) {
-      const value = typeof result === "object" ? withinLimit(result, limits) : result;
-      const fault = labelsFault(labels, limits) ?? this.#valueFault(value, limits);
-      if (fault === undefined) series.push({ labels, samples: [{ timestampMs, value }] });
-      else if (value !== "stale") written.refusal ??= `${shown(labels)} is not stored: ${fault}`;
+    for (const point of points) {
+      const { value, refusal } = storable(point, limits);
+      if (refusal === undefined)
+        series.push({ labels: point.labels, samples: [{ timestampMs, value }] });
+      else if (value !== "stale") written.refusal ??= refusal;
     }
     written.hasSamples ||= series.length > 0 && series[0]?.samples[0]?.value !== "stale";
     for (const { reason, seriesIndex } of await this.#deps.appender.append(
@@ -238,21 +238,31 @@ export class LiveIo implements RuleIo {
       else written.refusal ??= text;
     }
   }
+}
 
-  #valueFault(value: Point["value"], limits: Limits): string | undefined {
-    if (typeof value !== "object") return undefined;
-    if (!limits.nativeHistogramsIngestionEnabled)
-      return "native_histograms_ingestion_enabled is false";
-    const buckets = value.positiveBuckets.concat(value.negativeBuckets);
-    if (limits.maxNativeHistogramBuckets > 0 && buckets.length > limits.maxNativeHistogramBuckets) {
-      return `its ${buckets.length} buckets exceed max_native_histogram_buckets`;
-    }
-    // Prometheus panics when it prints one.
-    if (value.schema === CUSTOM_BUCKETS_SCHEMA && value.zeroCount !== 0)
-      return "the histogram has custom bounds and a zero bucket, as after a division by zero";
-    const isNegative = value.count < 0 || value.zeroCount < 0 || buckets.some((count) => count < 0);
-    return isNegative ? "the histogram has a negative count" : undefined;
+/** Returns the point's value within the tenant's limits, and why it cannot be stored, if so. */
+export function storable(
+  { labels, value: result }: Point,
+  limits: Limits,
+): { value: Point["value"]; refusal: string | undefined } {
+  const value = typeof result === "object" ? withinLimit(result, limits) : result;
+  const fault = labelsFault(labels, limits) ?? valueFault(value, limits);
+  return { value, refusal: fault && `${shown(labels)} is not stored: ${fault}` };
+}
+
+function valueFault(value: Point["value"], limits: Limits): string | undefined {
+  if (typeof value !== "object") return undefined;
+  if (!limits.nativeHistogramsIngestionEnabled)
+    return "native_histograms_ingestion_enabled is false";
+  const buckets = value.positiveBuckets.concat(value.negativeBuckets);
+  if (limits.maxNativeHistogramBuckets > 0 && buckets.length > limits.maxNativeHistogramBuckets) {
+    return `its ${buckets.length} buckets exceed max_native_histogram_buckets`;
   }
+  // Prometheus panics when it prints one.
+  if (value.schema === CUSTOM_BUCKETS_SCHEMA && value.zeroCount !== 0)
+    return "the histogram has custom bounds and a zero bucket, as after a division by zero";
+  const isNegative = value.count < 0 || value.zeroCount < 0 || buckets.some((count) => count < 0);
+  return isNegative ? "the histogram has a negative count" : undefined;
 }
 
 /** Reads series as the group has written them: in its own tenant, and with any replica label. */

@@ -4,6 +4,7 @@ import type { Work } from "../../base/work.ts";
 import { type Labels, METRIC_NAME } from "../../model/labels.ts";
 import type { Sample } from "../../promql/engine/result-vector.ts";
 import { recordedBytes, textLength } from "../memory.ts";
+import type { Rule } from "../rules/types.ts";
 import { type Alerts, samplesOf, samplesOfAlert } from "./alerts.ts";
 import { labelsKey, merged, overlaid } from "./label-sets.ts";
 import { ITEMS_PER_STEP } from "./pace.ts";
@@ -21,26 +22,38 @@ export interface Output {
   readonly ended: ReadonlyMap<string, Labels>;
 }
 
+export const SAME_LABELS =
+  "vector contains metrics with the same labelset after applying rule labels";
+
+export function overLimitText(limit: number, count: number, what: "series" | "alerts"): string {
+  return `exceeded limit of ${limit} with ${count} ${what}`;
+}
+
+/** Returns the function that gives a result's series the rule's name and labels. */
+export function recordedLabels(rule: Rule): (labels: Labels) => Labels {
+  const over = merged(rule.labels, [{ name: METRIC_NAME, value: rule.name }]);
+  return (labels) => overlaid(labels, over);
+}
+
 /** The series of a recording rule's result, by `labelsKey` and in the order of the samples. */
 export function* recordedSeries(
   { rule, series: known }: RuleState,
   samples: readonly Sample[],
   memory: RuleMemory,
 ): Work<Map<string, Labels>> {
-  const over = merged(rule.labels, [{ name: METRIC_NAME, value: rule.name }]);
+  const labelsOf = recordedLabels(rule);
   const series = new Map<string, Labels>();
   let bytes = 0;
   for (const [at, sample] of samples.entries()) {
     if (at % ITEMS_PER_STEP === ITEMS_PER_STEP - 1) yield;
-    const labels = overlaid(sample.labels, over);
+    const labels = labelsOf(sample.labels);
     memory.need((bytes += recordedBytes(textLength(labels))), samples.length, "series");
     const key = labelsKey(labels);
     // Reuse the previous label array, whose hash is cached, so that the new one is collected young.
     series.set(key, known.get(key) ?? labels);
   }
   if (series.size === samples.length) return series;
-  const text = "vector contains metrics with the same labelset after applying rule labels";
-  throw new OpError("execution", text);
+  throw new OpError("execution", SAME_LABELS);
 }
 
 export function* recordedOutput(

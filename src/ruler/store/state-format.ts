@@ -43,6 +43,7 @@ export interface Cursor {
   readonly intervalMs?: number | undefined;
   /** The `evaluatedAtMs` of the stored alerts, if there are any. */
   readonly alertsMs?: number | undefined;
+  readonly corrections?: StoredCorrections | undefined;
 }
 
 /** The cursors of a tenant's groups, by group ID. */
@@ -81,6 +82,43 @@ const outline = z.object({
   ),
 });
 
+const span = z.tuple([time, time]).readonly();
+
+/** corrections/ledger.ts explains the fields. */
+const corrections = z.object({
+  /** Of several rulers' ledgers of a group, the one that was saved last counts. */
+  savedMs: z.number(),
+  checkedMs: z.number(),
+  blocksMs: z.number(),
+  firstMs: z.number(),
+  blind: z.tuple([z.number(), z.number()]).readonly().optional(),
+  versions: z.array(
+    z.object({
+      id: z.string().regex(/^[\w-]+$/),
+      fromMs: z.number(),
+      toMs: z.number().optional(),
+      endedMs: z.number().optional(),
+      isStored: z.boolean().optional(),
+      /** The keys are positions among the version's recording rules. */
+      dirty: z.record(z.string(), z.array(span).readonly()).optional(),
+      isSure: z.boolean().optional(),
+    }),
+  ),
+  notes: z
+    .array(
+      z.object({
+        rule: z.string(),
+        fromMs: time,
+        toMs: time,
+        reason: z.string(),
+        atMs: z.number(),
+      }),
+    )
+    .optional(),
+});
+
+export type StoredCorrections = z.infer<typeof corrections>;
+
 const progress = z.object({
   version: z.literal(1),
   groups: z.record(z.string(), time),
@@ -88,6 +126,7 @@ const progress = z.object({
   offsets: z.record(z.string(), z.number()).optional(),
   intervals: z.record(z.string(), z.int().positive()).optional(),
   alerts: z.record(z.string(), z.number()).optional(),
+  corrections: z.record(z.string(), z.unknown()).optional(),
 });
 
 export function* encodeAlertState(state: AlertState): Work<Uint8Array> {
@@ -125,14 +164,15 @@ export function* decodeAlertState(bytes: Uint8Array): Work<AlertState> {
 
 /** Joins text, because objects with thousands of keys would hold the thread several times as long. */
 export function encodeProgress(all: Progress): Uint8Array {
-  const maps = { groups: "", limits: "", offsets: "", intervals: "", alerts: "" };
-  for (const [id, { timeMs, limit, offsetMs, intervalMs, alertsMs }] of all) {
+  const maps = { groups: "", limits: "", offsets: "", intervals: "", alerts: "", corrections: "" };
+  for (const [id, { timeMs, limit, offsetMs, intervalMs, alertsMs, corrections: ledger }] of all) {
     const key = `,${JSON.stringify(id)}:`;
     maps.groups += key + timeMs;
     if (limit > 0) maps.limits += key + limit;
     if (offsetMs !== 0) maps.offsets += key + offsetMs;
     if (intervalMs !== undefined) maps.intervals += key + intervalMs;
     if (alertsMs !== undefined) maps.alerts += key + alertsMs;
+    if (ledger !== undefined) maps.corrections += key + JSON.stringify(ledger);
   }
   const fields = Object.entries(maps)
     .filter(([name, text]) => name === "groups" || text !== "")
@@ -151,6 +191,10 @@ export function decodeProgress(bytes: Uint8Array): Progress {
         offsetMs: stored.offsets?.[id] ?? 0,
         intervalMs: stored.intervals?.[id],
         alertsMs: stored.alerts?.[id],
+        // An invalid ledger must not cost the cursors.
+        ...(stored.corrections?.[id] !== undefined && {
+          corrections: corrections.safeParse(stored.corrections[id]).data,
+        }),
       },
     ]),
   );

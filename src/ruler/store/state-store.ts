@@ -12,6 +12,7 @@ import { Serial } from "../../base/serial.ts";
 import type { Bucket } from "../../objstore/bucket.ts";
 import { paced } from "../eval/pace.ts";
 import { Claim } from "../memory.ts";
+import { nameIdOf } from "./source.ts";
 import {
   type AlertState,
   CLOCK_AHEAD_MS_MAX,
@@ -21,6 +22,7 @@ import {
   encodeAlertState,
   encodeProgress,
   type Progress,
+  type StoredCorrections,
 } from "./state-format.ts";
 
 export interface StateStoreDependencies {
@@ -41,6 +43,7 @@ export interface StoredAlerts {
 const ROOT = "__mimir_cluster/muninn-ruler/";
 const ALERTS = `${ROOT}alerts/`;
 const PROGRESS = `${ROOT}progress/`;
+export const TEXTS: string = `${ROOT}texts/`;
 /** Of a ruler's cursors: about 100,000 groups. */
 const PROGRESS_BYTES_MAX = 64 << 20;
 /** Alerts up to this size are read without asking for their size first. */
@@ -56,6 +59,8 @@ const FLUSH_MS = 10_000;
 const SHARED_READ_MS = 4_000;
 /** A new group's cursor is stored sooner, since a next owner would otherwise take the group for new again. */
 const FIRST_FLUSH_MS = 500;
+/** While no cursor moves, ledgers are stored this often, so that neither is taken for a leftover. */
+const STALLED_FLUSH_MS = 5 * 60_000;
 /** Running groups rewrite their state, so an object this old belongs to none. */
 const ORPHAN_AGE_MS = 14 * 86_400_000;
 const LOG_PERIOD_MS = 60_000;
@@ -73,6 +78,8 @@ export class StateStore {
   });
   /** This ruler's cursors. Those of groups that have moved stay until the next owner has surely read them. */
   readonly #progress = new Map<string, Cursor>();
+  /** These are the ledgers of new groups, until they have a cursor. */
+  readonly #early = new Map<string, StoredCorrections>();
   /** When groups were removed, oldest first. The bucket may still have their state. */
   readonly #removedMs = new Map<string, number>();
   /** The removed groups whose alerts could not be deleted yet. */
@@ -190,7 +197,13 @@ export class StateStore {
     const add = (id: string, cursor: Cursor): void => {
       const { timeMs } = cursor;
       if (timeMs > clock.nowMs() + CLOCK_AHEAD_MS_MAX || this.#isOfRemoved(id, timeMs)) return;
-      if (timeMs >= (latest.get(id)?.timeMs ?? -Infinity)) latest.set(id, cursor);
+      const known = latest.get(id) ?? cursor;
+      const isNewer = (cursor.corrections?.savedMs ?? 0) > (known.corrections?.savedMs ?? 0);
+      const { corrections } = isNewer ? cursor : known;
+      latest.set(id, {
+        ...(timeMs >= known.timeMs ? cursor : known),
+        ...(corrections && { corrections }),
+      });
     };
     const read = await mapConcurrently(listed, CONCURRENCY, ({ key }) =>
       this.#call(`read ${key}`, READ_TIMEOUT_MS, signal, async (limited) => {
@@ -234,7 +247,26 @@ export class StateStore {
     const isEarly = !this.#progress.has(id) && nowMs - this.#earlyFlushMs > FLUSH_MS / 2;
     if (isEarly) this.#earlyFlushMs = nowMs;
     this.#flushWithin(isEarly ? FIRST_FLUSH_MS : FLUSH_MS);
-    this.#progress.set(id, cursor);
+    const corrections = this.#progress.get(id)?.corrections ?? this.#early.get(id);
+    this.#early.delete(id);
+    this.#progress.set(id, corrections ? { ...cursor, corrections } : cursor);
+  }
+
+  /** Sets a group's ledger, which is stored with its cursor. `inherited` is the last owner's cursor, for a group that has not moved since. */
+  setCorrections(id: string, corrections: StoredCorrections, inherited: Cursor | undefined): void {
+    const cursor = this.#progress.get(id) ?? inherited;
+    if (cursor === undefined) return void this.#early.set(id, corrections);
+    this.#progress.set(id, { ...cursor, corrections });
+    this.#flushWithin(STALLED_FLUSH_MS);
+  }
+
+  /** Runs another call to the bucket with this store's deadline. Resolves to undefined if it fails. */
+  attempt<Result>(
+    what: string,
+    signal: AbortSignal,
+    run: (signal: AbortSignal) => Promise<Result>,
+  ): Promise<Result | undefined> {
+    return this.#call(what, WRITE_TIMEOUT_MS, signal, run);
   }
 
   /** Stores the cursors within half a second. */
@@ -253,6 +285,7 @@ export class StateStore {
     }
     this.#removedMs.delete(id);
     this.#removedMs.set(id, nowMs);
+    this.#early.delete(id);
     if (this.#progress.delete(id)) this.#flushWithin(FLUSH_MS);
   }
 
@@ -296,8 +329,9 @@ export class StateStore {
         WRITE_TIMEOUT_MS,
         undefined,
         async (limited) => {
-          for (const [id, { timeMs }] of this.#progress) {
-            if (timeMs < clock.nowMs() - this.#keptMs) this.#progress.delete(id);
+          for (const [id, { timeMs, corrections }] of this.#progress) {
+            if (Math.max(timeMs, corrections?.savedMs ?? 0) < clock.nowMs() - this.#keptMs)
+              this.#progress.delete(id);
           }
           await bucket.put(this.#ownKey, encodeProgress(this.#progress), limited);
           return true;
@@ -307,9 +341,10 @@ export class StateStore {
     });
   }
 
-  /** Deletes the alert state of a tenant that is being deleted. */
-  removeTenant(tenant: string, signal: AbortSignal): Promise<void> {
-    return this.#removeWhere(`${ALERTS}${tenant}/`, () => true, signal);
+  /** Deletes the alerts and rule texts of a tenant that is being deleted. */
+  async removeTenant(tenant: string, signal: AbortSignal): Promise<void> {
+    for (const prefix of [ALERTS, TEXTS])
+      await this.#removeWhere(`${prefix}${tenant}/`, () => true, signal);
   }
 
   /** Deletes what rulers and groups that no longer exist have left. */
@@ -318,6 +353,13 @@ export class StateStore {
     const isOrphan = (name: string, modifiedMs: number): boolean =>
       modifiedMs < beforeMs && !exists(name);
     await this.#removeWhere(ALERTS, isOrphan, signal);
+    // A running group deletes its own former texts, but it may never have heard of a backfill's.
+    const ownerOf = (name: string): string => (/\.\w+$/.test(name) ? nameIdOf(name) : "");
+    await this.#removeWhere(
+      TEXTS,
+      (name, modifiedMs) => isOrphan(ownerOf(name), modifiedMs),
+      signal,
+    );
     const uselessMs = this.#deps.clock.nowMs() - 2 * this.#keptMs;
     await this.#removeWhere(PROGRESS, (_, modifiedMs) => modifiedMs < uselessMs, signal);
   }

@@ -14,7 +14,7 @@ import { type ParseOptions, parseExpr } from "../../promql/syntax/parser.ts";
 import { type EncodedSeriesSet, emptySeriesSet } from "../../storage/encoded-series.ts";
 import { SampleCodec } from "../../tsdb/block/sample-codec.ts";
 import { encodeHistogram } from "../../wire/histogram.ts";
-import { type BufferedSeries, encodeSeries } from "../backfill/sample-buffer.ts";
+import { type BufferedSeries, encodeSeries } from "../corrections/sample-buffer.ts";
 import { labelsKey } from "../eval/label-sets.ts";
 import type { Point } from "../eval/rule-io.ts";
 import { LOOKBACK_MS } from "../plan.ts";

@@ -153,7 +153,7 @@ export function ruleColumns(view: RulesView): Column<RuleRow>[] {
         const unmatched = row.rule.matchesNoSeries ? ["Its selectors match no series."] : [];
         return html`<div class="rule"><b>${clipped(name)}</b> <span class="soft">${type}${wait}</span>
 ${exploreLink(view, row, html`<code class="query">${clipped(query)}</code>`)}
-${notes(lastError === "" ? [] : [lastError], "bad")}${notes([...unmatched, ...warnings], "warn")}</div>`;
+${notes(lastError === "" ? [] : [lastError], "bad")}${notes([...unmatched, ...warnings], "warn")}${notes(correctingText(row.rule), "soft")}</div>`;
       },
     },
     { ...groupColumn(view), isDetail: true },
@@ -170,6 +170,12 @@ ${notes(lastError === "" ? [] : [lastError], "bad")}${notes([...unmatched, ...wa
   ];
 }
 
+function correctingText({ correcting }: RuleStatus): string[] {
+  if (correcting === undefined) return [];
+  const { steps, from, to } = correcting;
+  return [`Correcting ${formatNumberOf(steps, "step", "steps")} from ${from} to ${to}.`];
+}
+
 export function groupColumns(view: RulesView): Column<GroupRow>[] {
   // A group that was never evaluated has Go's zero time.
   const lastMs = ({ group }: GroupRow): number => Date.parse(group.lastEvaluation);
@@ -183,7 +189,7 @@ export function groupColumns(view: RulesView): Column<GroupRow>[] {
         return healthCell(health, `${formatCount(failing)} failing`);
       },
     },
-    groupColumn(view, missedNote),
+    groupColumn(view, groupNotes),
     {
       key: "alerts",
       title: "Alerts",
@@ -217,14 +223,11 @@ export function groupColumns(view: RulesView): Column<GroupRow>[] {
   ];
 }
 
-function missedNote({ missedEvaluations, rules }: GroupStatus): Html | undefined {
-  if (missedEvaluations === undefined) return undefined;
-  const count = formatNumberOf(missedEvaluations, "evaluation", "evaluations");
-  // Backfill skips alerting rules.
-  const advice = rules.some(({ type }) => type === "recording")
-    ? html`<div class="note soft">Fill the gaps with <code>muninn tool rules backfill</code></div>`
-    : undefined;
-  return html`<div class="note warn">${count} missed on its current ruler</div>${advice}`;
+function groupNotes({ missedEvaluations: missed = 0, rules }: GroupStatus): Html {
+  const correcting = rules.filter((rule) => rule.correcting !== undefined).length;
+  const missedText = `${formatNumberOf(missed, "evaluation", "evaluations")} missed on its current ruler`;
+  const correctingNote = `Correcting past results of ${formatNumberOf(correcting, "rule", "rules")}`;
+  return html`${notes(missed > 0 ? [missedText] : [], "warn")}${notes(correcting > 0 ? [correctingNote] : [], "soft")}`;
 }
 
 function intervalText({ interval }: GroupStatus): string {

@@ -37,6 +37,8 @@ const STATE = z.strictObject({
   job: z.string(),
   cursor: CURSOR,
   samples: z.number(),
+  unchanged: z.number().default(0),
+  replaced: z.number().default(0),
   blocks: z.number(),
   gaps: z.number(),
 });
@@ -105,7 +107,8 @@ export class Backfill {
     if (this.#job.request.dry_run && passes.length > 1) {
       err("In a dry run, later passes do not see the results of earlier ones.");
     }
-    const state: State = { version: 1, job: this.#id, cursor, samples: 0, blocks: 0, gaps: 0 };
+    const counts = { samples: 0, unchanged: 0, replaced: 0, blocks: 0, gaps: 0 };
+    const state: State = { version: 1, job: this.#id, cursor, ...counts };
     await this.#save(state);
     return state;
   }
@@ -126,6 +129,8 @@ export class Backfill {
         ...state,
         cursor: step.cursor,
         samples: state.samples + step.samples,
+        unchanged: state.unchanged + (step.unchanged ?? 0),
+        replaced: state.replaced + (step.replaced ?? 0),
         blocks: state.blocks + (step.block === undefined ? 0 : 1),
         gaps: state.gaps + step.gaps,
       };
@@ -144,10 +149,12 @@ export class Backfill {
     }
   }
 
-  #report({ samples, blocks, gaps }: State, visibleInMs: number): void {
+  #report({ samples, unchanged, replaced, blocks, gaps }: State, visibleInMs: number): void {
     const { out, err } = this.#machine;
     if (gaps > 0) err(`warning: ${gaps} evaluations of rules failed and left gaps`);
-    if (samples === 0) err("warning: the rules returned no series in this range");
+    if (samples + unchanged === 0) err("warning: the rules returned no series in this range");
+    if (unchanged + replaced > 0)
+      err(`Of the stored samples, ${unchanged} were right and ${replaced} wrong.`);
     if (this.#job.request.dry_run) return out(`Would write ${samples} samples.`);
     const when = visibleInMs === 0 ? "now" : `within ${formatDuration(visibleInMs)}`;
     out(

@@ -25,7 +25,7 @@ export const RULES_HELP: string = `Usage: muninn tool rules check PATH... [flags
   check      validate rule files, or folders of them, without a server
   test       run unit tests of rules, in promtool's format, without a server
   sync       store a folder's groups in a tenant, and delete those that were removed from the folder
-  backfill   evaluate a group's recording rules over a past range and store the results
+  backfill   evaluate a group's recording rules over a past range, and store what differs
 
 A file's namespace is its "namespace" key, or else its path in the folder without the extension.
 That of a PrometheusRule manifest is NAMESPACE-NAME, from its metadata. If two manifests would then
@@ -65,7 +65,7 @@ For backfill:
   --rule=NAME          only this recording rule; may be repeated
   --start=TIME, --end=TIME   RFC 3339, Unix seconds, or a duration before now (7d); the end defaults to now
   --allow-gaps         leave out evaluations in which a rule fails, as the ruler does
-  --allow-expired      store results although retention has removed or downsampled inputs
+  --allow-expired      fill gaps although retention has removed or downsampled inputs
   --state-file=PATH    where progress is kept (default ./muninn-backfill-HASH.json); the same command resumes
 
 Exit status: 0 success; 1 invalid rules, a failed test or a refused change; 2 wrong usage or no usable response.`;

@@ -1,17 +1,16 @@
-/** Whether retention or `max_query_lookback` takes the inputs or the results of a backfill. */
+/** Whether retention or `max_query_lookback` takes the inputs or the results of past steps. */
 import { formatDuration } from "../../base/duration.ts";
 import { compileMatcher } from "../../model/compiled-matcher.ts";
 import { formatLabels, type Labels, labelValue } from "../../model/labels.ts";
 import type { Limits, LimitsSource } from "../../model/limits.ts";
 import type { Matcher } from "../../model/matchers.ts";
 import { parseSeriesSelector } from "../../promql/syntax/series-selector.ts";
-import { type EvaluationOptions, planned } from "../../query/planning.ts";
+import { planned } from "../../query/planning.ts";
 import { fixedValueOf } from "../eval/rule-inputs.ts";
 import { type GroupPlan, tenantsReadBy } from "../plan.ts";
 import { quoted } from "../rules/subject.ts";
 import type { Rule } from "../rules/types.ts";
-
-export type Evaluation = Omit<EvaluationOptions, "replicaLabels" | "resolutionMaxMs">;
+import type { Evaluation } from "./rule-reads.ts";
 
 interface Period {
   /** 0: for ever. */
@@ -124,7 +123,7 @@ function implies(selector: readonly Matcher[], other: readonly Matcher[]): boole
   return other.every((matcher) => decide(selector, matcher) === true);
 }
 
-function mayOverlap(left: readonly Matcher[], right: readonly Matcher[]): boolean {
+export function mayOverlap(left: readonly Matcher[], right: readonly Matcher[]): boolean {
   return (
     right.every((matcher) => decide(left, matcher) !== false) &&
     left.every((matcher) => decide(right, matcher) !== false)

@@ -1,4 +1,4 @@
-/** The samples of one step of a backfill, until they are written as a block. */
+/** Holds differences until they are written as a block. */
 
 import { ByteWriter } from "../../base/byte-writer.ts";
 import { compareText } from "../../base/text-order.ts";
@@ -9,7 +9,9 @@ import type { SeriesSource } from "../../tsdb/block/series-source.ts";
 import { encodeHistogram, STALE_BITS } from "../../wire/histogram.ts";
 import { offsetsOf } from "../../write/series.ts";
 import { labelsKey } from "../eval/label-sets.ts";
+import { ITEMS_PER_STEP, type Pace } from "../eval/pace.ts";
 import type { Point } from "../eval/rule-io.ts";
+import { type Difference, withRevision } from "./compare.ts";
 
 export interface BufferedSeries {
   readonly labels: Labels;
@@ -46,8 +48,24 @@ export class SampleBuffer implements SeriesSource {
     return this.#series.values().map(({ labels }) => labels);
   }
 
-  /** Times must not descend. False: the series has a sample at this time, which stays. A stale marker gives way. */
-  add({ labels, value }: Point, timeMs: number): boolean {
+  /** The differences must be later than those added before. `revisionOf` gives the number under which each is stored. */
+  async addAll(
+    differences: readonly Difference[],
+    revisionOf: (revision: number) => number,
+    pace: Pace,
+  ): Promise<void> {
+    // Several rules may have differences of one series, so they go in time by time.
+    const byTime = [...Map.groupBy(differences, ({ timeMs }) => timeMs)];
+    let count = 0;
+    for (const [timeMs, some] of byTime.sort(([left], [right]) => left - right)) {
+      for (const { labels, value, revision } of some) {
+        this.#add({ labels: withRevision(labels, revisionOf(revision)), value }, timeMs);
+        if (++count % ITEMS_PER_STEP === 0) await pace();
+      }
+    }
+  }
+
+  #add({ labels, value }: Point, timeMs: number): void {
     const key = labelsKey(labels);
     let series = this.#series.get(key);
     if (series === undefined) {
@@ -56,14 +74,8 @@ export class SampleBuffer implements SeriesSource {
       for (const label of labels) this.#texts.add(label.name).add(label.value);
       this.sizeBytes += SERIES_BYTES + 3 * key.length;
     }
-    if (series.timesMs.at(-1) === timeMs) {
-      const last = series.timesMs.length - 1;
-      if (value === "stale" || series.others?.get(last) !== "stale") return false;
-      // The series has moved to a later rule of the group.
-      series.others.delete(last);
-      series.timesMs.pop();
-      series.values.pop();
-    }
+    // Rules that record the same series agree on its value.
+    if (series.timesMs.at(-1) === timeMs) return;
     if (typeof value !== "number") {
       const other = value === "stale" ? value : Uint8Array.from(encodeHistogram(value));
       (series.others ??= new Map()).set(series.timesMs.length, other);
@@ -75,7 +87,6 @@ export class SampleBuffer implements SeriesSource {
     if (value !== "stale") this.sampleCount++;
     this.minTimeMs = Math.min(this.minTimeMs, timeMs);
     this.maxTimeMs = timeMs;
-    return true;
   }
 
   async *symbols(): AsyncGenerator<readonly Uint8Array[]> {

@@ -1,5 +1,5 @@
 /**
- * A backfill may leave out later rules of the group, whose samples then exist already. A live rule sees
+ * At a past step, the samples of a rule itself and of the group's later rules exist already. A live rule sees
  * those only up to before its sample time, so they are hidden from it.
  */
 import { compareText } from "../../base/text-order.ts";

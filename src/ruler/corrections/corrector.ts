@@ -1,0 +1,252 @@
+/**
+ * Keeps the recorded steps of this ruler's groups equal to their expressions (docs/internals/ruler.md#corrections).
+ * Once a minute each tenant has a round, which marks what late samples have made dirty and then corrects it.
+ */
+import { join } from "node:path";
+import type { Clock } from "../../base/clock.ts";
+import { ProcessMemory } from "../../base/process-memory.ts";
+import { QueryGate } from "../../base/query-gate.ts";
+import { readDeletionHistory } from "../../blocks/deletions/deletions-store.ts";
+import type { KnownDeletions } from "../../blocks/deletions/known-deletions.ts";
+import { hashText } from "../../ring/hash-text.ts";
+import type { GroupPlan } from "../plan.ts";
+import { Sleeper } from "../sleeper.ts";
+import type { StateStore } from "../store/state-store.ts";
+import { correctWindow, nextWindow, type WindowDependencies } from "./correct-window.ts";
+import type { Item, RuleCorrections } from "./ledger.ts";
+import { CORRECTION_SOURCE, type RuleBlockDependencies, storeBlock } from "./rule-blocks.ts";
+import { RuleTexts, recordingRules } from "./rule-texts.ts";
+import { Poll, type WatchDependencies, WatchedGroup } from "./watched-group.ts";
+
+/** These come from the process. */
+export interface CorrectionDependencies
+  extends Pick<WindowDependencies, "stored" | "appender" | "evaluation">,
+    Pick<WatchDependencies, "ask">,
+    Omit<RuleBlockDependencies, "clock" | "logger" | "indexes"> {
+  readonly indexes: WatchDependencies["indexes"] & RuleBlockDependencies["indexes"];
+  readonly deletions: Pick<KnownDeletions, "of">;
+  /** Blocks are written below this folder, which is the ruler's own. */
+  readonly directory: string;
+  /** Members of the previous release would count each revision as a series. */
+  readonly hasOldMembers: () => boolean;
+}
+
+export interface CorrectorDependencies
+  extends CorrectionDependencies,
+    Pick<WindowDependencies, "io" | "limits" | "metrics" | "writersOf">,
+    Pick<RuleBlockDependencies, "logger"> {
+  readonly clock: Clock;
+  readonly state: StateStore;
+  readonly memory?: ProcessMemory | undefined;
+  /** Returns the sample time up to which the group has been evaluated, or undefined if it does not run here. */
+  readonly doneMs: (tenant: string, id: string) => number | undefined;
+}
+
+interface Tenant {
+  /** The keys are group IDs. */
+  readonly groups: Map<string, WatchedGroup>;
+  readonly stopped: AbortController;
+}
+
+const ROUND_MS = 60_000;
+/** A tenant's first round comes after this, and up to as much later, so that tenants spread out. */
+const FIRST_ROUND_MS = 20_000;
+/** A round follows chains of groups on this ruler up to this depth. Deeper ones wait for the next round. */
+const FOLLOW_UPS_MAX = 8;
+/** A slow correction then still leaves a place to other tenants. */
+const PLACES = 2;
+
+export class Corrector {
+  readonly #deps: CorrectorDependencies & WatchDependencies;
+  readonly #tenants = new Map<string, Tenant>();
+  readonly #running = new Set<Promise<void>>();
+  /** A tenant waits with one window at a time, so the number of tenants bounds the queue. */
+  readonly #gate = new QueryGate({
+    concurrentMax: PLACES,
+    waitingPerTenantMax: Infinity,
+    waitingMax: Infinity,
+  });
+  /** Each place has one folder, so a crash leaves nothing to pile up. */
+  readonly #folders = Array.from({ length: PLACES }, (_, place) => `correction-${place}`);
+  #isStopped = false;
+
+  constructor(deps: CorrectorDependencies) {
+    const memory = deps.memory ?? new ProcessMemory();
+    this.#deps = { ...deps, memory, texts: new RuleTexts(deps.bucket) };
+  }
+
+  /** The runner has its cursor. `storedMs` is the one from the bucket, and is undefined for a new group. */
+  onResume(plan: GroupPlan, cursorMs: number, storedMs: number | undefined): void {
+    const known = this.#groupOf(plan);
+    if (known !== undefined) known.onOvertaken(cursorMs);
+    else if (recordingRules(plan).length > 0)
+      this.#add(new WatchedGroup(plan, cursorMs, storedMs, this.#deps));
+  }
+
+  /** The evaluation times from `fromMs` to `toMs` lack results. */
+  onMissed(plan: GroupPlan, fromMs: number, toMs: number): void {
+    this.#groupOf(plan)?.onMissed([fromMs - plan.offsetMs, toMs - plan.offsetMs]);
+  }
+
+  /** `plan` replaces `before`, which was in force up to `cursorMs`. */
+  onEdit(before: GroupPlan, plan: GroupPlan, cursorMs: number): void {
+    const group = this.#groupOf(plan);
+    if (group === undefined) return this.onResume(plan, cursorMs, undefined);
+    group.ledger.onEdit(before, plan, cursorMs);
+    group.save();
+  }
+
+  /** The group has stopped running here. */
+  forget({ stored: { tenant, id } }: GroupPlan): void {
+    const own = this.#tenants.get(tenant);
+    own?.groups.get(id)?.close();
+    own?.groups.delete(id);
+    if (own?.groups.size !== 0) return;
+    own.stopped.abort();
+    this.#tenants.delete(tenant);
+  }
+
+  /** The keys of the result are rule names. */
+  status(plan: GroupPlan): ReadonlyMap<string, RuleCorrections> {
+    const doneMs = this.#deps.doneMs(plan.stored.tenant, plan.stored.id) ?? 0;
+    return this.#groupOf(plan)?.ledger.status(doneMs) ?? new Map();
+  }
+
+  async stop(): Promise<void> {
+    this.#isStopped = true;
+    for (const { groups } of this.#tenants.values())
+      for (const { ledger } of groups.values()) this.forget(ledger.current.plan);
+    await Promise.all(this.#running);
+  }
+
+  #groupOf({ stored: { tenant, id } }: GroupPlan): WatchedGroup | undefined {
+    return this.#tenants.get(tenant)?.groups.get(id);
+  }
+
+  #add(group: WatchedGroup): void {
+    if (this.#isStopped) return group.close();
+    const { tenant: name, id } = group.ledger.current.plan.stored;
+    const tenant = this.#tenants.getOrInsertComputed(name, () => {
+      const added: Tenant = { groups: new Map(), stopped: new AbortController() };
+      const running = this.#run(name, added).finally(() => this.#running.delete(running));
+      this.#running.add(running);
+      return added;
+    });
+    tenant.groups.set(id, group);
+    void group.load();
+  }
+
+  async #run(name: string, tenant: Tenant): Promise<void> {
+    const { clock, logger } = this.#deps;
+    const { signal } = tenant.stopped;
+    const sleeper = new Sleeper(clock, signal);
+    let nextMs = clock.monotonicMs() + FIRST_ROUND_MS + (hashText(name) % FIRST_ROUND_MS);
+    for (;;) {
+      await sleeper.sleep(nextMs - clock.monotonicMs());
+      if (signal.aborted) return;
+      nextMs = clock.monotonicMs() + ROUND_MS;
+      try {
+        await this.#round(tenant, nextMs, sleeper);
+      } catch (err) {
+        if (!signal.aborted)
+          logger.warn({ user: name, err }, "cannot correct recorded series; retrying");
+      }
+    }
+  }
+
+  async #round(
+    { groups, stopped: { signal } }: Tenant,
+    untilMs: number,
+    sleeper: Sleeper,
+  ): Promise<void> {
+    const { clock, hasOldMembers } = this.#deps;
+    // A runner may report once more after it was stopped.
+    for (const [
+      id,
+      {
+        ledger: { current },
+      },
+    ] of groups)
+      if (this.#deps.doneMs(current.plan.stored.tenant, id) === undefined)
+        this.forget(current.plan);
+    const all = [...groups.values()];
+    // A bucket that hangs must leave time for corrections.
+    for (const group of all)
+      if (clock.monotonicMs() < untilMs - ROUND_MS / 2) await group.maintain();
+    if (hasOldMembers()) return;
+    const passed = new Map<Item, number>();
+    const deletionsOf = this.#deletionReader(signal);
+    for (let depth = 0; depth <= FOLLOW_UPS_MAX; depth++) {
+      const poll = new Poll(all, signal, this.#deps);
+      const waiting: WatchedGroup[] = [];
+      // Later polls of a round only follow revisions. What senders have added meanwhile would be revised again a minute later.
+      for (const group of all) if ((await group.check(poll)) || depth === 0) waiting.push(group);
+      let hasWritten = false;
+      // Groups take turns, and the one that has worked least recently begins, so none starves while rounds end early.
+      waiting.sort((left, right) => left.workedMs - right.workedMs);
+      for (let group = waiting.shift(); group !== undefined; group = waiting.shift()) {
+        if (clock.monotonicMs() >= untilMs || hasOldMembers()) return;
+        const startMs = clock.monotonicMs();
+        const isWritten = await this.#correctNext(group, passed, deletionsOf, sleeper);
+        if (isWritten === undefined) continue;
+        hasWritten ||= isWritten;
+        group.workedMs = startMs;
+        waiting.push(group);
+      }
+      if (!hasWritten) return;
+    }
+  }
+
+  /** Returns whether it has written anything, or undefined if the group has nothing to correct. */
+  async #correctNext(
+    group: WatchedGroup,
+    passed: Map<Item, number>,
+    deletionsOf: WindowDependencies["deletionsOf"],
+    sleeper: Sleeper,
+  ): Promise<boolean | undefined> {
+    const deps = this.#deps;
+    const { ledger, signal } = group;
+    const { stored } = ledger.current.plan;
+    const doneMs = deps.doneMs(stored.tenant, stored.id);
+    const window =
+      doneMs !== undefined && group.isReady && nextWindow(ledger, doneMs, passed, deps);
+    if (!window) return undefined;
+    const leave = await this.#gate.enter(stored.tenant, signal).catch(() => undefined);
+    if (leave === undefined) return undefined;
+    const folder = this.#folders.pop()!;
+    const target = { directory: join(deps.directory, folder), source: CORRECTION_SOURCE };
+    const startMs = deps.clock.monotonicMs();
+    try {
+      const isWritten = await correctWindow(ledger, window, passed, {
+        ...deps,
+        signal,
+        deletionsOf,
+        storeBlock: (buffer) => storeBlock(stored, buffer, target, deps),
+      });
+      if (isWritten) group.wroteMs = deps.clock.monotonicMs();
+      group.save();
+      // Both places together then work no more than one thread would, which leaves room for live rules and queries.
+      await sleeper.sleep(Math.min(ROUND_MS / 4, deps.clock.monotonicMs() - startMs));
+      return isWritten;
+    } catch (error) {
+      if (signal.aborted) return undefined;
+      throw error;
+    } finally {
+      this.#folders.push(folder);
+      leave();
+    }
+  }
+
+  /** The history is read only for a tenant that has ever deleted, and again when it changes. */
+  #deletionReader(signal: AbortSignal): WindowDependencies["deletionsOf"] {
+    const { deletions, bucket } = this.#deps;
+    const read = new Map<string, ReturnType<WindowDependencies["deletionsOf"]>>();
+    return async (tenant) => {
+      const { version } = await deletions.of(tenant);
+      if (version === "") return [];
+      return await read.getOrInsertComputed(`${tenant} ${version}`, () =>
+        readDeletionHistory(bucket, tenant, signal),
+      );
+    };
+  }
+}
