@@ -61,7 +61,7 @@ export async function appendAtFreeTimes(
   );
   for (let round = 1; open.length > 0; round++) {
     const rejected = await append(batch, open, true);
-    refused.push(...rejected.filter((one) => !isLostClaim(one)));
+    for (const one of rejected) if (!isLostClaim(one)) refused.push(one);
     open = Uint32Array.from(lostRows(rejected)).sort();
     if (round === CLAIMS_PER_POINT_MAX) break;
     for (const row of open) move(batch, row);
