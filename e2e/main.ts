@@ -5,7 +5,6 @@
 import { execFileSync, spawnSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { availableParallelism, getPriority, setPriority } from "node:os";
-import { BACKGROUND_NICENESS } from "../src/sys/thread-priority.ts";
 import { formatTimes, readTimes } from "../test/testkit/file-times.ts";
 import { parseWords, refuse, runFiles } from "../test/testkit/run-files.ts";
 import { ALL_FILES, changedSince, select } from "./areas.ts";
@@ -13,6 +12,8 @@ import { halves, passes } from "./schedule.ts";
 
 /** Files wait for much of their time. But their servers use CPU meanwhile, so more files at once would make the run longer. */
 const FILES_PER_CORE = 1.5;
+/** A server gives its background threads this niceness. */
+const BACKGROUND_NICENESS = 10;
 const TIMES = "e2e/times.tsv";
 const USAGE =
   "npm run test:e2e -- [--since COMMIT | FILE...] [--half 1|2] [--record] [--test-name-pattern=REGEXP]";

@@ -2,7 +2,7 @@ import { readlinkSync } from "node:fs";
 import { setPriority } from "node:os";
 
 /** Ten steps of niceness: a tenth of the weight of a thread that is not nice, when both want the same core. */
-export const BACKGROUND_NICENESS = 10;
+const BACKGROUND_NICENESS = 10;
 
 /**
  * Lets the other threads of the process go first when cores are short: a query worker may take all that is idle,
