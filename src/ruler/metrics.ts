@@ -1,7 +1,7 @@
 /** The ruler's metrics, with Mimir's names. Those of the notifier are in notify/metrics.ts. */
 import { Counter, Histogram, type Registry } from "prom-client";
 import { type MetricSample, registerDerived } from "../http/derived-metric.ts";
-import type { RuleCorrections } from "./corrections/ledger.ts";
+import type { RuleCorrections } from "./corrections/steps.ts";
 import type { RuleState } from "./eval/rule-state.ts";
 import type { GroupPlan } from "./plan.ts";
 

@@ -5,7 +5,7 @@ import { type Expr, inputsOf } from "../promql/syntax/ast.ts";
 import { printLine } from "../promql/syntax/printer.ts";
 import { parsedQuery } from "../query/planning.ts";
 import type { AlertStatus, GroupStatus, RuleFilter, RuleStatus } from "../query/rules-service.ts";
-import type { RuleCorrections } from "./corrections/ledger.ts";
+import type { RuleCorrections } from "./corrections/steps.ts";
 import type { Alerts } from "./eval/alerts.ts";
 import type { GroupEvaluator } from "./eval/group-evaluator.ts";
 import { recordOfLabels } from "./eval/label-sets.ts";

@@ -13,9 +13,10 @@ import type { GroupPlan } from "../plan.ts";
 import { Sleeper } from "../sleeper.ts";
 import type { StateStore } from "../store/state-store.ts";
 import { correctWindow, nextWindow, type WindowDependencies } from "./correct-window.ts";
-import type { Item, RuleCorrections } from "./ledger.ts";
+import type { Item } from "./ledger.ts";
 import { CORRECTION_SOURCE, type RuleBlockDependencies, storeBlock } from "./rule-blocks.ts";
 import { RuleTexts, recordingRules } from "./rule-texts.ts";
+import type { RuleCorrections } from "./steps.ts";
 import { Poll, type WatchDependencies, WatchedGroup } from "./watched-group.ts";
 
 /** These come from the process. */

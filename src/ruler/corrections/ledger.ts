@@ -12,7 +12,15 @@ import {
   recordingRules,
   textId,
 } from "./rule-texts.ts";
-import { clipped, type Span, stepCount, within, without, withSteps } from "./steps.ts";
+import {
+  clipped,
+  type RuleCorrections,
+  type Span,
+  stepCount,
+  within,
+  without,
+  withSteps,
+} from "./steps.ts";
 import { WindowSize } from "./window.ts";
 
 export const TEXT_KEPT_MS: number = 7 * 86_400_000;
@@ -57,11 +65,6 @@ export class Version {
 
 /** A note tells of steps that were left alone. */
 type Note = NonNullable<StoredCorrections["notes"]>[number];
-
-export interface RuleCorrections {
-  readonly dirty: { readonly span: Span; readonly steps: number } | undefined;
-  readonly warnings: readonly string[];
-}
 
 export class Ledger {
   /** What arrived before this time is accounted for. */

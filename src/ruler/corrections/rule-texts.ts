@@ -86,12 +86,12 @@ export class RuleTexts {
   }
 
   async write(text: RuleText, signal: AbortSignal): Promise<void> {
-    await this.#bucket.put(keyOf(text.plan, textId(text)), Buffer.from(encoded(text)), signal);
+    await this.#bucket.put(textKey(text.plan, textId(text)), Buffer.from(encoded(text)), signal);
   }
 
   /** Returns undefined if the text is gone or invalid. `current` gives it the group's name and limits. */
   async read(current: GroupPlan, id: string, signal: AbortSignal): Promise<RuleText | undefined> {
-    const bytes = await this.#bucket.get(keyOf(current, id), TEXT_BYTES_MAX, signal);
+    const bytes = await this.#bucket.get(textKey(current, id), TEXT_BYTES_MAX, signal);
     const text = TEXT.safeParse(bytes && tryParseJson(new TextDecoder().decode(bytes))).data;
     if (text === undefined) return undefined;
     const { intervalMs, phaseMs, offsetMs, limit, sourceTenants, backfilled } = text;
@@ -108,10 +108,6 @@ export class RuleTexts {
     };
   }
 
-  remove(plan: GroupPlan, id: string): Promise<void> {
-    return this.#bucket.delete(keyOf(plan, id));
-  }
-
   async backfills(tenant: string, signal: AbortSignal): Promise<ListedText[]> {
     const found: ListedText[] = [];
     for await (const { key, attributes } of this.#bucket.list(`${TEXTS}${tenant}/`, { signal })) {
@@ -123,6 +119,6 @@ export class RuleTexts {
   }
 }
 
-function keyOf({ stored }: GroupPlan, id: string): string {
+export function textKey({ stored }: GroupPlan, id: string): string {
   return `${TEXTS}${nameIdOf(stored.id)}.${id}.json`;
 }

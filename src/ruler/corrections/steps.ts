@@ -4,6 +4,12 @@ import { evaluationTimeMs, type GroupPlan } from "../plan.ts";
 /** Both ends belong to it. */
 export type Span = readonly [fromMs: number, toMs: number];
 
+/** The rules API shows this of a rule. */
+export interface RuleCorrections {
+  readonly dirty: { readonly span: Span; readonly steps: number } | undefined;
+  readonly warnings: readonly string[];
+}
+
 /** Beyond this, the two closest spans become one, which only costs needless comparisons. */
 const SPANS_MAX = 16;
 

@@ -21,13 +21,13 @@ import {
 } from "./late-input.ts";
 import { Ledger, TEXT_KEPT_MS, Version } from "./ledger.ts";
 import { type MarkContext, markOverwritten, markTouched } from "./mark-touched.ts";
-import type { ListedText, RuleText, RuleTexts } from "./rule-texts.ts";
+import { type ListedText, type RuleText, type RuleTexts, textKey } from "./rule-texts.ts";
 import type { Span } from "./steps.ts";
 
 export interface WatchDependencies extends Pick<MarkContext, "evaluation" | "writersOf"> {
   readonly clock: Clock;
   readonly memory: ProcessMemory;
-  readonly state: Pick<StateStore, "recentProgress" | "setCorrections" | "attempt">;
+  readonly state: Pick<StateStore, "recentProgress" | "setCorrections" | "attempt" | "removeText">;
   readonly texts: RuleTexts;
   readonly ask: AskArrivals;
   readonly indexes: Pick<BucketIndexes, "getSoon">;
@@ -214,8 +214,7 @@ export class WatchedGroup {
     };
     const dropped = ledger.expire(clock.nowMs(), hasRoom);
     hasRoom();
-    for (const { id } of dropped)
-      await state.attempt("delete a former text of a group", signal, () => texts.remove(plan, id));
+    for (const { id } of dropped) await state.removeText(textKey(plan, id), signal);
     for (const version of ledger.versions.filter(({ isStored }) => !isStored)) {
       const write = (limited: AbortSignal) => texts.write(version, limited).then(() => true);
       version.isStored = (await state.attempt("store the text of a group", signal, write)) === true;

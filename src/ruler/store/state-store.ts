@@ -260,6 +260,10 @@ export class StateStore {
     this.#flushWithin(STALLED_FLUSH_MS);
   }
 
+  async removeText(key: string, signal: AbortSignal): Promise<void> {
+    await this.attempt(`delete ${key}`, signal, () => this.#deps.bucket.delete(key));
+  }
+
   /** Runs another call to the bucket with this store's deadline. Resolves to undefined if it fails. */
   attempt<Result>(
     what: string,
