@@ -256,7 +256,7 @@ export class Ledger {
       if (toMs === undefined) this.close(version, own.span[0] - 1, nowMs);
       (version.backfilled === undefined ? former : this.backfills).push(version);
     }
-    this.former.unshift(...former);
+    this.former = former.concat(this.former);
   }
 
   stored(savedMs: number): StoredCorrections {

@@ -1,4 +1,5 @@
 /** A step is the sample time of one evaluation, which lies the query offset before it. */
+import { minOf } from "../../base/arrays.ts";
 import { evaluationTimeMs, type GroupPlan } from "../plan.ts";
 
 /** Both ends belong to it. */
@@ -54,7 +55,7 @@ export function withSteps(
   const all = joined([...spans, added], intervalMs);
   while (all.length > SPANS_MAX) {
     const gaps = all.slice(1).map(([fromMs], at) => fromMs - all[at]![1]);
-    const at = gaps.indexOf(Math.min(...gaps));
+    const at = gaps.indexOf(minOf(gaps));
     all.splice(at, 2, [all[at]![0], all[at + 1]![1]]);
   }
   return all;

@@ -85,6 +85,10 @@ for (const seed of [SEED, SEED + 1]) {
           for (const rule of rules) await site.assertRight(rule, FIRST_S, to + 90, name);
       };
       await assertAllRight();
+      await assertAllRight();
+      // Only queries whose start is a multiple of their step are cached.
+      const hits = await site.metric("cortex_frontend_query_result_cache_hits_total");
+      assert.equal(hits > 0, aligned.align_evaluation_time_on_interval);
       // The compactor merges the blocks of a time only after it has ended.
       await site.compact();
       await site.stop();

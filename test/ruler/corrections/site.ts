@@ -235,6 +235,8 @@ export class Site {
       await this.call("GET", url, undefined, { "x-scope-orgid": tenant }),
     );
     assert.equal(warnings, undefined);
+    // The cache is filled after the response.
+    await this.#during(Promise.resolve(this.app.parts.queryFrontend?.cache?.results.written()));
     return Object.fromEntries(
       data.result.map(({ metric, values = [], histograms = [] }: Series) => [
         JSON.stringify({ ...metric, __name__: undefined }),
