@@ -193,9 +193,33 @@ function* differencesOf(
       const isAdded = result !== undefined && (sample?.value ?? "stale") === "stale";
       differences.push({ labels, timeMs, value, isAdded, revision: (sample?.revision ?? -1) + 1 });
     }
+    const last = differences.length > count ? differences.at(-1) : undefined;
+    const end = last?.isAdded === true ? endAfter(subject, last, old) : undefined;
+    if (end !== undefined) differences.push(end);
     reserve(DIFFERENCE_BYTES * (differences.length - count));
   }
   return { differences, unchanged };
+}
+
+/**
+ * Ends a series that is added at the last step of a text, because no later rule knows of it. The marker comes a millisecond before
+ * the next step of a rule that may continue the series, so it neither displaces that sample nor leaves a gap.
+ */
+function endAfter(
+  { plan, inForce, namesakes }: Subject,
+  { labels, timeMs: lastMs }: Difference,
+  stored: StoredSeries | undefined,
+): Difference | undefined {
+  if (lastMs + plan.intervalMs <= inForce[1]) return undefined;
+  const heirs = namesakes.filter(({ rule }) => mayWrite(rule, labels)).map((one) => one.plan);
+  const nextMs = (heirs.length > 0 ? heirs : [plan]).reduce(
+    (least, heir) => Math.min(least, stepUpTo(heir, inForce[1]) + heir.intervalMs),
+    Infinity,
+  );
+  const isFollowed = stored?.samples.keys().some((timeMs) => lastMs < timeMs && timeMs <= nextMs);
+  if (isFollowed === true || nextMs === lastMs + 1 || nextMs > lastMs + plan.lookbackMs)
+    return undefined;
+  return { labels, timeMs: nextMs - 1, value: "stale", isAdded: false, revision: 0 };
 }
 
 function isLiveBefore(plan: GroupPlan, series: StoredSeries | undefined, timeMs: number): boolean {

@@ -200,6 +200,38 @@ test("steps are corrected with the text that was in force, also if the edit came
     assert.deepEqual(await site.values("total", 220, 550), new Set(["360"]));
   }));
 
+for (const [edit, rule, more, sum] of [
+  ["grouping", { ...BY_CLUSTER, expr: "sum(rate(c[1m]))" }, {}, "180"],
+  ["labels", { ...BY_CLUSTER, labels: { team: "x" } }, {}, "180"],
+  ["name", { ...BY_CLUSTER, record: "other" }, {}, undefined],
+  ["interval", { ...BY_CLUSTER, expr: `topk(1, ${BY_CLUSTER.expr})` }, { interval: "41s" }, "90"],
+] as const) {
+  test(`a series that a correction adds ends with its text, after an edit of the ${edit} [slow]`, () =>
+    Site.run([], async (site) => {
+      await site.put([BY_CLUSTER]);
+      await cutOff(site, 200);
+      await site.put([rule], more);
+      await site.send(260, onlyA);
+      await site.push([counter(B, scrapes(60, 260))]);
+      await site.send(380, both);
+      assert.deepEqual(await site.values("sum(cluster:c)", 30, 170), new Set(["180"]));
+      assert.deepEqual(await site.values("sum(cluster:c)", 200, 350), new Set(sum && [sum]));
+    }));
+}
+
+test("a series that a correction adds has no gap where another group continues it [slow]", () =>
+  Site.run([], async (site) => {
+    await site.put([BY_CLUSTER]);
+    await cutOff(site, 200);
+    await site.put([BY_CLUSTER], { name: "h", interval: "41s" });
+    await site.put([TOTAL]);
+    await site.send(260, onlyA);
+    await site.push([counter(B, scrapes(60, 260))]);
+    await site.send(380, both);
+    const least = 'min_over_time((count(cluster:c{cluster="b"}) or vector(0))[15s:1s])';
+    assert.deepEqual(await site.values(least, 60, 350), new Set(["1"]));
+  }));
+
 test("steps that the ingesters refuse are corrected in a block [slow]", () =>
   Site.run(["-ingester.out-of-order-time-window=0"], async (site) => {
     const rules = [TOTAL, { record: "average", expr: "avg_over_time(total[2m])" }];
