@@ -250,8 +250,9 @@ async function correctRule(
     context.signal.throwIfAborted();
     onWrite();
     let isTaken = true;
+    let limit: string | undefined;
     try {
-      isTaken = await append(item, differences, context);
+      isTaken = await append(item, differences, context, (reason) => (limit = reason));
     } finally {
       // A write that has failed may have stored a part.
       if (isTaken) ledger.markReaders(item, changed, clock.nowMs());
@@ -265,18 +266,21 @@ async function correctRule(
       );
       continue;
     }
-    if (isTaken) await verify(item, changed, differences, context);
-    else result.old = result.old.concat(differences);
+    if (!isTaken) result.old = result.old.concat(differences);
+    else if (limit === undefined) await verify(item, changed, differences, context);
+    // A live step loses such series too. A retry would hold up the later steps of the others.
+    else leaveAlone(steps, `some results are not stored: err-mimir-${limit}`);
     metrics.correctedSamples.inc(user, differences.length);
   }
   return result;
 }
 
-/** Returns false if the ingesters refuse these times. */
+/** Returns false if the ingesters refuse these times. `onLimit` is called if a limit of the tenant refuses a new series. */
 async function append(
   { version: { plan } }: Item,
   differences: readonly Difference[],
   { appender, limits, clock, signal }: WindowDependencies,
+  onLimit: (reason: string) => void,
 ): Promise<boolean> {
   const { tenant } = plan.stored;
   const pace = pacer(clock, signal);
@@ -293,7 +297,8 @@ async function append(
     );
     for (const { reason } of await appender.append(tenant, series, limits.forTenant(tenant))) {
       if (reason === "sample-timestamp-too-old" || reason === "sample-out-of-order") return false;
-      if (reason !== "sample-duplicate-timestamp")
+      if (reason === "max-series-per-user" || reason === "max-series-per-metric") onLimit(reason);
+      else if (reason !== "sample-duplicate-timestamp")
         throw new OpError("execution", `a corrected sample is not stored: err-mimir-${reason}`);
     }
     await pace();

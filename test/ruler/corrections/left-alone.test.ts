@@ -170,3 +170,16 @@ test("a result that may lack samples corrects nothing, and the rule shows the st
     assert.deepEqual(await site.values("r", 15, 185), new Set(["2"]));
     assert.equal((await site.rule("r")).warnings, undefined);
   }));
+
+test("a series that the tenant's limit refuses does not hold up the correction of others [slow]", () =>
+  Site.run(["-ingester.max-global-series-per-user=4"], async (site) => {
+    const late = [{ cluster: "a", pod: "2" }, B];
+    await site.put([{ record: "r", expr: `count by (cluster) (count_over_time(c[20s]))` }]);
+    await site.send(400, onlyA);
+    await site.push(late.map((labels) => counter(labels, scrapes(0, 400))));
+    await site.send(580, onlyA);
+    assert.deepEqual(await site.values("r", 15, 390), new Set(["2"]));
+    const { warnings = [], correcting } = await site.rule("r");
+    assert.match(warnings.join(), /^late samples .* not applied, because .*max-series-per-user$/);
+    assert.equal(correcting, undefined);
+  }));
