@@ -71,7 +71,7 @@ function readReplicas(
   return within(taken, range);
 }
 
-function readStored(stored: StoredPoints, source: SampleSource, range: TimeRange): Point[] {
+export function readStored(stored: StoredPoints, source: SampleSource, range: TimeRange): Point[] {
   const starts = stored.starts === undefined ? undefined : source.starts(stored.starts, range);
   const points: Point[] = [];
   let at = 0;

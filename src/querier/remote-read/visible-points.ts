@@ -30,14 +30,19 @@ import { labelColumns, NEAR_MS, type Part, withMergedReplicas } from "./merged-r
 /** Appended to a histogram's message with a hint after it, this overrides the hint in the message. */
 const HINT_FIELD = 14 << 3;
 
+/** The name is the value of `otel_start_time`. */
+type Lane = [name: string, points: readonly Point[]];
+
 /**
  * Returns the part's series with merged replicas and without hidden labels. `onDecode` is told the series of the part's set that are
- * about to be in memory together, and the bytes of objects for each of their samples. It may throw.
+ * about to be in memory together, and the bytes of objects for each of their samples. It may throw. `pointsOfLane`
+ * chooses the samples of each series that is made of points.
  */
 export function visibleSeries(
   part: Part,
   isInstant: boolean,
   onDecode: (series: readonly number[], objectBytes: number) => void,
+  pointsOfLane: (lane: Lane, group: GroupPoints) => readonly Point[] = ([, points]) => points,
 ): EncodedSeriesSet {
   const { set, replicaLabels = [], minTimeMs } = part;
   const merged = withMergedReplicas(part, isInstant, (series) => onDecode([series], 0));
@@ -47,15 +52,7 @@ export function visibleSeries(
   const all = replicaLabels.length === 0 ? plain : new ReplicaReader(plain, replicaLabels, NEAR_MS);
   const groups = new PointGroups(all, plain.table);
   const codec = new SampleCodec();
-  const source: SampleSource = {
-    values: (member, range, isDelta) =>
-      pointsOf(codec.decode(chunksOf(set, member, range)), isDelta),
-    starts: (member, range) => {
-      const { times, values } = codec.decode(chunksOf(set, member, range));
-      return { times: times.slice(), values: values.slice() };
-    },
-    ordinary: (series, range) => pointsOf(codec.decode(chunksOf(merged, series, range)), false),
-  };
+  const source = sampleSource(codec, set, merged);
   const kept = [...groups.others];
   const labels = kept.map((series) => all.labels(series));
   const replaced = new Map<number, readonly EncodedChunk[]>();
@@ -70,10 +67,11 @@ export function visibleSeries(
       POINT_BYTES,
     );
     const points = readGroup(group, source, part);
-    for (const [name, lane] of lanesOf(points, part)) {
-      replaced.set(kept.length, codec.encodeCopies(samplesOf(withDistinctEnds(lane, minTimeMs))));
+    for (const lane of lanesOf(points, part)) {
+      const shown = withDistinctEnds(pointsOfLane(lane, points), minTimeMs);
+      replaced.set(kept.length, codec.encodeCopies(samplesOf(shown)));
       kept.push(group.labelled);
-      labels.push(groups.labels(group, name));
+      labels.push(groups.labels(group, lane[0]));
     }
     for (const series of points.shared.length === 0 ? started : []) {
       kept.push(series);
@@ -88,11 +86,28 @@ export function visibleSeries(
   };
 }
 
+/** `merged` is the set with merged replicas. */
+export function sampleSource(
+  codec: SampleCodec,
+  set: EncodedSeriesSet,
+  merged = set,
+): SampleSource {
+  return {
+    values: (member, range, isDelta) =>
+      pointsOf(codec.decode(chunksOf(set, member, range)), isDelta),
+    starts: (member, range) => {
+      const { times, values } = codec.decode(chunksOf(set, member, range));
+      return { times: times.slice(), values: values.slice() };
+    },
+    ordinary: (series, range) => pointsOf(codec.decode(chunksOf(merged, series, range)), false),
+  };
+}
+
 /** The whole time of the read is one window. */
 function lanesOf(
   { deltas, shared, started, plain }: GroupPoints,
   { minTimeMs, maxTimeMs }: Part,
-): [name: string, points: readonly Point[]][] {
+): Lane[] {
   const runs = new Writers([...started, ...shared], plain).runs({
     windows: { firstEndMs: maxTimeMs, endStepMs: 0, rangeMs: maxTimeMs - minTimeMs + 1 },
     isRead: Uint8Array.of(Number(shared.length > 0)),
@@ -119,7 +134,7 @@ function pointsOf(samples: Samples, isDelta: boolean): Point[] {
   });
 }
 
-function samplesOf(points: readonly Point[]): Samples {
+export function samplesOf(points: readonly Point[]): Samples {
   const times = Float64Array.from(points, ({ endMs }) => endMs);
   const values = Float64Array.from(points, ({ value }) => value);
   const offsets = new Uint32Array(points.length + 1);

@@ -243,3 +243,72 @@ test("processes that shared one OTLP series at the same time are exported apart 
     ["1,1", "2,2", "3,3", "4,4"],
   );
 });
+
+/** Each point has its start, end and value, and is stored `earlyMs` before its end. Times are in seconds. */
+function otlpParts(kind: "deltas" | "shared", earlyMs: number, ...points: Timed[]) {
+  const part = kind === "deltas" ? "delta-starts" : "shared-starts";
+  const stored = points.map(([start, end, value]) => {
+    const [startMs, endMs] = [START_MS + 1000 * start, START_MS + 1000 * end];
+    const times = { startMs, endMs, tag: 0, isFromZero: kind === "shared" && end - start <= 300 };
+    return { timeMs: endMs - earlyMs, value, packed: packTimes(part, endMs - earlyMs, times) };
+  });
+  return [kind, part].map((otlp) => ({
+    labels: { __name__: "m", __otlp__: otlp },
+    samples: stored.map((one) => [one.timeMs, otlp === kind ? one.value : one.packed] as const),
+  }));
+}
+
+type Timed = readonly [start: number, end: number, value: number];
+
+function totals(labels: object, ...samples: [seconds: number, value: number][]) {
+  return {
+    labels: { __name__: "m", ...labels },
+    samples: samples.map(([seconds, value]) => [START_MS + 1000 * seconds, value] as const),
+  };
+}
+
+/** Returns the export's only series as "seconds=value". */
+async function exportedLine(...series: Parameters<typeof tenantWith>[0]): Promise<string> {
+  const [line = [], ...others] = Object.values(
+    (await exported((await tenantWith(series)).tenant)).samples,
+  );
+  assert.deepEqual(others, []);
+  return line.map(([timeMs, value]) => `${(timeMs - START_MS) / 1000}=${value}`).join(" ");
+}
+
+test("totals of deltas are at the points' own times, within their day [slow]", async () => {
+  const deltas = otlpParts(
+    "deltas",
+    700,
+    [0, 10, 1],
+    [10, 20, 2],
+    [20, 86_400, 3],
+    [86_400, 86_410, 4],
+  );
+  assert.equal(await exportedLine(...deltas), "0=0 10=1 20=3 86399.999=6 86410=10");
+});
+
+test("deltas continue the totals of release 0.5.0, also across a rollback [slow]", async () => {
+  const former = totals({}, [60, 900], [75, 900], [90, 960], [300, 970], [360, 2], [86_460, 3]);
+  const deltas = otlpParts("deltas", 0, [20, 80, 5], [60, 120, 7], [360, 420, 10]);
+  assert.equal(
+    await exportedLine(former, ...deltas),
+    "60=900 75=900 80=905 90=965 120=972 300=982 360=2 420=12 86460=13",
+  );
+});
+
+test("the first export of a process without an identity counts, but not again on the next day or after an upgrade [slow]", async () => {
+  const runs: Timed[] = [
+    [10, 70, 50],
+    [100, 160, 50],
+    [86_300, 86_360, 1],
+    [86_300, 86_420, 2],
+  ];
+  assert.equal(
+    await exportedLine(...otlpParts("shared", 300, ...runs)),
+    "10=0 70=50 100=0 160=50 86300=0 86360=1 86420=2",
+  );
+  const former = totals({ otel_start_time: String(START_MS + 10_000) }, [10, 0], [70, 50]);
+  const upgraded = otlpParts("shared", 300, [10, 130, 60]);
+  assert.equal(await exportedLine(former, ...upgraded), "10=0 70=50 130=60");
+});

@@ -95,11 +95,10 @@ export async function exportTenant(job: ExportJob, machine: CommandMachine): Pro
   try {
     await scratch.files.makeDirectory(directory);
     for (const group of byCommonDays(chosen)) {
-      for (const one of group.slice(1))
-        await read(one, (block) => series.noteRevisions(block, one));
+      for (const one of group.slice(1)) await read(one, (block) => series.noteParts(block, one));
       for (const one of group) {
         await read(one, async (block) => {
-          if (one === group[0]) await series.noteRevisions(block, one);
+          if (one === group[0]) await series.noteParts(block, one);
           await series.add(block, one, progress.next(bytesOf(one)));
         });
       }

@@ -5,8 +5,16 @@
 import { maxOf, minOf } from "../../../base/arrays.ts";
 import { finish } from "../../../base/work.ts";
 import { isHiddenLabel, OTLP_PART } from "../../../model/hidden-labels.ts";
-import { SHIFT_MS_MAX, unpackTimes } from "../../../model/point-times.ts";
-import { visibleSeries } from "../../../querier/remote-read/visible-points.ts";
+import { SHIFT_MS_MAX } from "../../../model/point-times.ts";
+import { withDistinctEnds } from "../../../promql/points/point.ts";
+import { START_LABEL } from "../../../promql/points/point-groups.ts";
+import { readStored } from "../../../promql/points/read-points.ts";
+import { withStartZeros } from "../../../promql/points/writers.ts";
+import {
+  sampleSource,
+  samplesOf,
+  visibleSeries,
+} from "../../../querier/remote-read/visible-points.ts";
 import type { EncodedSeriesSet } from "../../../storage/encoded-series.ts";
 import { type Part, partsOfSeries, withoutLabels } from "../../../storage/hidden-parts.ts";
 import { withSeries } from "../../../storage/series-shard.ts";
@@ -19,23 +27,23 @@ import { DaySplitter } from "../import/day-splitter.ts";
 import { PartSeries } from "../import/part-series.ts";
 import type { Scratch } from "../import/spill.ts";
 import { LabelWriter } from "./label-writer.ts";
-import { runningTotals, type Total } from "./running-totals.ts";
+import { RunningTotal, zeroLike } from "./running-totals.ts";
 
 const DAY_MS = 86_400_000;
 const SHARES = 64;
 const ALL_TIME = { minTimeMs: -Infinity, maxTimeMs: Infinity };
 
 export class PartsExport {
-  /** It takes the series with a hidden label, and those that are revised. */
+  /** It takes the series with a hidden label, and the other parts of such series. */
   readonly splitter: DaySplitter;
   readonly #output: DaySplitter;
   readonly #minTimeMs: number;
   readonly #codec = new SampleCodec();
   readonly #labels = new LabelWriter({});
-  /** A series that only shares its hash with a revised one takes the longer way, unchanged. */
-  readonly #revised = new Set<number>();
+  /** A series that only shares its hash with one that has parts takes the longer way, unchanged. */
+  readonly #withParts = new Set<number>();
   /** Each series of deltas has one, by its labels. */
-  readonly #totals = new Map<string, Total | undefined>();
+  readonly #totals = new Map<string, RunningTotal>();
 
   /** `minTimeMs` is where the export begins. */
   constructor(output: DaySplitter, scratch: Scratch, minTimeMs: number) {
@@ -48,74 +56,87 @@ export class PartsExport {
     this.splitter = new DaySplitter(options, scratch, (part) => this.#join(part));
   }
 
-  noteRevision(labels: Uint8Array): void {
-    this.#revised.add(visibleHash(labels));
+  notePart(labels: Uint8Array): void {
+    this.#withParts.add(visibleHash(labels));
   }
 
-  isRevised(labels: Uint8Array): boolean {
-    return this.#revised.size > 0 && this.#revised.has(visibleHash(labels));
+  hasParts(labels: Uint8Array): boolean {
+    return this.#withParts.size > 0 && this.#withParts.has(visibleHash(labels));
   }
 
   /** Call this once no later block has the days so far. */
   async finish(): Promise<void> {
     await this.splitter.finish();
-    this.#revised.clear();
+    this.#withParts.clear();
+    // Stored totals may follow deltas on a later day, and have to go on from them.
+    for (const key of this.#totals.keys()) this.notePart(Uint8Array.fromBase64(key));
   }
 
   async #join(part: Uint8Array): Promise<void> {
     for (const stored of new PartSeries(part, new Map()).batches(Infinity)) {
       const set = finish(joinParts(stored));
       const visible = finish(withoutLabels(set));
+      const firstMs = minOf(set.chunkMinTimesMs);
+      const dayMs = firstMs - (firstMs % DAY_MS);
       const others: number[] = [];
       for (const parts of finish(partsOfSeries(set))) {
-        for (const { series, otlp } of parts) {
-          if (otlp === OTLP_PART.deltas)
-            this.#addTotals(set, series, parts, this.#labels.of(visible, series));
-          else if (otlp !== OTLP_PART.deltaStarts) others.push(series);
-        }
+        const labels = this.#labels.of(visible, (parts[0] as Part).series);
+        const has = (kind: string): boolean => parts.some(({ otlp }) => otlp === kind);
+        const isShared = has(OTLP_PART.shared);
+        const isSummed =
+          has(OTLP_PART.deltas) || (!isShared && this.#totals.has(labels.toBase64()));
+        if (isSummed) this.#addTotals(set, parts, labels, dayMs);
+        if (isShared || !isSummed) for (const { series } of parts) others.push(series);
         if (this.#output.needsFlush) await this.#output.flush();
       }
-      await this.#addWriters(finish(withSeries(set, Uint32Array.from(others))));
+      await this.#addWriters(finish(withSeries(set, Uint32Array.from(others))), dayMs);
     }
   }
 
-  /** Processes that wrote one series at the same time become series of their own, as in a query. */
-  async #addWriters(stored: EncodedSeriesSet): Promise<void> {
-    const minTimeMs = minOf(stored.chunkMinTimesMs);
+  /** Processes that wrote one series at the same time become series of their own, and totals begin at zero, as in a query. */
+  async #addWriters(stored: EncodedSeriesSet, dayMs: number): Promise<void> {
+    const minTimeMs = Math.max(dayMs, this.#minTimeMs);
     const maxTimeMs = maxOf(stored.chunkMaxTimesMs) + SHIFT_MS_MAX;
-    const set = visibleSeries({ set: stored, minTimeMs, maxTimeMs }, false, () => {});
+    const part = { set: stored, minTimeMs, maxTimeMs };
+    const set = visibleSeries(
+      part,
+      false,
+      () => {},
+      ([name, lane], { deltas }) => {
+        if (name === "" && deltas.length > 0) return [];
+        // A writer that began earlier may have points on the previous day.
+        const points = lane.map((one) =>
+          one.isFromZero && (one.startMs ?? 0) < minTimeMs ? { ...one, isFromZero: false } : one,
+        );
+        return withStartZeros(points, zeroLike);
+      },
+    );
     for (let series = 0; series < set.seriesCount; series++) {
       this.#output.addChunks(this.#labels.of(set, series), chunksOf(set, series, ALL_TIME));
       if (this.#output.needsFlush) await this.#output.flush();
     }
   }
 
-  #addTotals(set: EncodedSeriesSet, series: number, parts: Part[], labels: Uint8Array): void {
-    const key = labels.toBase64();
-    const before = this.#totals.get(key);
-    const firstMs = set.chunkMinTimesMs[set.chunkOffsets[series] as number] as number;
-    const zeroMs = before === undefined ? this.#zeroBefore(set, parts, firstMs) : undefined;
-    const deltas = this.#codec.decode(chunksOf(set, series, ALL_TIME));
-    const { samples, last } = runningTotals(deltas, before, zeroMs);
-    this.#totals.set(key, last);
-    this.#output.addSamples(labels, samples);
-  }
-
-  /** Returns the start of the first delta, within its day and the export. */
-  #zeroBefore(set: EncodedSeriesSet, parts: Part[], firstMs: number): number | undefined {
-    const starts = parts.find(({ otlp }) => otlp === OTLP_PART.deltaStarts);
-    const chunks =
-      starts && chunksOf(set, starts.series, { minTimeMs: firstMs, maxTimeMs: firstMs });
-    const [value] = this.#codec.decode(chunks ?? []).values;
-    const times =
-      value === undefined ? undefined : unpackTimes(OTLP_PART.deltaStarts, firstMs, value);
-    const startMs = Math.min(times?.startMs ?? Infinity, firstMs - 1);
-    const zeroMs = Math.max(startMs, firstMs - (firstMs % DAY_MS), this.#minTimeMs);
-    return zeroMs < firstMs ? zeroMs : undefined;
+  #addTotals(set: EncodedSeriesSet, parts: Part[], labels: Uint8Array, dayMs: number): void {
+    const source = sampleSource(this.#codec, set);
+    const part = OTLP_PART.deltaStarts;
+    const [plain, values, starts] = ["", OTLP_PART.deltas, part].map(
+      (kind) => parts.find(({ otlp }) => otlp === kind)?.series,
+    );
+    const deltas =
+      values === undefined ? [] : readStored({ values, starts, part }, source, ALL_TIME);
+    const stored = plain === undefined ? [] : source.ordinary(plain, ALL_TIME);
+    const fromMs = Math.max(dayMs, this.#minTimeMs);
+    const total = this.#totals.getOrInsertComputed(labels.toBase64(), () => new RunningTotal());
+    // A point may end just after its day, where it could follow a higher total of the next.
+    const totals = total
+      .add(deltas, stored, fromMs)
+      .map((one) => ({ ...one, endMs: Math.min(one.endMs, dayMs + DAY_MS - 1) }));
+    this.#output.addSamples(labels, samplesOf(withDistinctEnds(totals, fromMs)));
   }
 }
 
-/** The hash does not depend on the order of the labels, because external ones come last. */
+/** The hash does not depend on the order of the labels, because external ones come last. It also leaves out the start that release 0.5.0 stored. */
 function visibleHash(labels: Uint8Array): number {
   const reader = new SectionReader(labels, "the labels of a series", 0);
   const text = Buffer.from(labels.buffer, labels.byteOffset, labels.length);
@@ -125,7 +146,8 @@ function visibleHash(labels: Uint8Array): number {
     const from = reader.at;
     reader.skip(nameBytes);
     reader.skip(reader.uvarint());
-    if (!isHiddenLabel(text.toString("latin1", from, from + nameBytes)))
+    const name = text.toString("latin1", from, from + nameBytes);
+    if (!isHiddenLabel(name) && name !== START_LABEL)
       sum = (sum + hashBytes(labels, from, reader.at)) >>> 0;
   }
   return sum;

@@ -1,15 +1,14 @@
 /** Adds up OTLP deltas, because `rate` in Prometheus needs running totals. */
-import { ByteWriter } from "../../../base/byte-writer.ts";
 import {
   type BucketSpan,
   CUSTOM_BUCKETS_SCHEMA,
   type Histogram,
   RESET_HINT,
 } from "../../../model/histogram.ts";
-import { histogramAt, rankAt, type Samples } from "../../../tsdb/block/sample-codec.ts";
-import { decodeHistogram, encodeHistogram, STALE_BITS } from "../../../wire/histogram.ts";
+import { comparePoints, type Point, sampleAt } from "../../../promql/points/point.ts";
+import { decodeHistogram, encodeHistogram } from "../../../wire/histogram.ts";
 
-export type Total = number | Histogram;
+type Total = number | Histogram;
 
 const NO_BUCKETS = {
   positiveSpans: [],
@@ -18,44 +17,58 @@ const NO_BUCKETS = {
   negativeBuckets: [],
 };
 
-/**
- * Returns the total after each delta, and the last one. With `zeroMs`, which lies before the deltas, a zero comes first, so that the
- * first delta counts too. A stale marker stays, and a delta that is not finite is left out, because it would spoil all later totals.
- */
-export function runningTotals(
-  deltas: Samples,
-  before: Total | undefined,
-  zeroMs: number | undefined,
-): { readonly samples: Samples; readonly last: Total | undefined } {
-  const times: number[] = [];
-  const values = new Float64Array(deltas.times.length + 1);
-  const offsets = [0];
-  const messages = new ByteWriter();
-  const put = (timeMs: number, total: Total | "stale"): void => {
-    if (total === "stale") new BigUint64Array(values.buffer)[times.length] = STALE_BITS;
-    else values[times.length] = typeof total === "number" ? total : total.sum;
-    if (typeof total === "object") messages.append(encodeHistogram(total));
-    times.push(timeMs);
-    offsets.push(messages.length);
-  };
-  let last = before;
-  for (const [at, timeMs] of deltas.times.entries()) {
-    const [message, value] = [histogramAt(deltas, at), deltas.values[at] as number];
-    if (rankAt(deltas, at) === 0) put(timeMs, "stale");
-    if (!Number.isFinite(value)) continue;
-    const delta = message === undefined ? value : decodeHistogram(message).histogram;
-    if (times.length === 0 && zeroMs !== undefined) put(zeroMs, zeroFor(delta));
-    last = added(last, delta);
-    put(timeMs, last);
+/** It adds up one series, over all days of an export. */
+export class RunningTotal {
+  /** This is the latest of the totals that are stored as such, as release 0.5.0 did. */
+  #stored: Total | undefined;
+  /** This is the sum of the deltas since the stored totals last fell. */
+  #deltas: Total | undefined;
+
+  /**
+   * Returns the total after each delta and each stored total. If the series begins with a delta, a zero comes first, but not before
+   * `fromMs`. A stale marker stays, and a value that is not finite is left out, because it would spoil all later totals.
+   */
+  add(deltas: readonly Point[], stored: readonly Point[], fromMs: number): Point[] {
+    const isStored = new Set(stored);
+    const totals: Point[] = [];
+    for (const point of [...stored, ...deltas].sort(comparePoints)) {
+      const { startMs = Infinity, endMs, histogram } = point;
+      const value = histogram === undefined ? point.value : decodeHistogram(histogram).histogram;
+      if (point.isStale) totals.push(point);
+      if (!Number.isFinite(typeof value === "number" ? value : value.sum)) continue;
+      if (isStored.has(point)) {
+        if (point.value < countOf(this.#stored ?? 0)) this.#deltas = undefined;
+        this.#stored = value;
+      } else {
+        const zeroMs = Math.max(Math.min(startMs, endMs - 1), fromMs);
+        if ((this.#stored ?? this.#deltas) === undefined && zeroMs < endMs)
+          totals.push(zeroLike(point, zeroMs));
+        this.#deltas = added(this.#deltas, value);
+      }
+      totals.push(
+        pointOf(endMs, this.#deltas === undefined ? value : added(this.#stored, this.#deltas)),
+      );
+    }
+    return totals;
   }
-  const histograms = { offsets: Uint32Array.from(offsets), bytes: messages.written };
-  const floats = { times: Float64Array.from(times), values: values.subarray(0, times.length) };
-  return { samples: messages.length === 0 ? floats : { ...floats, histograms }, last };
 }
 
-function zeroFor(delta: Total): Total {
-  if (typeof delta === "number") return 0;
-  return { ...delta, ...NO_BUCKETS, resetHint: RESET_HINT.unknown, count: 0, zeroCount: 0, sum: 0 };
+export function zeroLike({ histogram }: Point, timeMs: number): Point {
+  if (histogram === undefined) return sampleAt(timeMs, 0);
+  const empty = { ...NO_BUCKETS, resetHint: RESET_HINT.unknown, count: 0, zeroCount: 0, sum: 0 };
+  return pointOf(timeMs, { ...decodeHistogram(histogram).histogram, ...empty });
+}
+
+function pointOf(timeMs: number, total: Total): Point {
+  return sampleAt(
+    timeMs,
+    countOf(total),
+    typeof total === "number" ? undefined : encodeHistogram(total),
+  );
+}
+
+function countOf(total: Total): number {
+  return typeof total === "number" ? total : total.count;
 }
 
 /** A delta that cannot be added begins a new total, which reads as a counter reset. */

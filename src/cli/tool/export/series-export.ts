@@ -7,7 +7,7 @@ import type { ChosenBlock } from "../../../blocks/choose-blocks.ts";
 import type { DeletedIntervals } from "../../../blocks/deletions/deleted-intervals.ts";
 import { spansLeft, wholeWindows } from "../../../blocks/deletions/time-spans.ts";
 import { ChunkKernel, type Columns } from "../../../kernel/host/chunk-kernel.ts";
-import { OTLP_PART, REVISION_LABEL } from "../../../model/hidden-labels.ts";
+import { HIDDEN_LABELS, OTLP_PART } from "../../../model/hidden-labels.ts";
 import type { Matcher } from "../../../model/matchers.ts";
 import { readAggregates } from "../../../storage/aggregate-parts.ts";
 import { CHUNK_ENCODING, type EncodedSeriesSet } from "../../../storage/encoded-series.ts";
@@ -23,7 +23,7 @@ import { LabelWriter } from "./label-writer.ts";
 import type { PartsExport } from "./parts-export.ts";
 
 const DAY_MS = 86_400_000;
-const REVISIONS_AT_ONCE = 4096;
+const PARTS_AT_ONCE = 4096;
 /** Only the newest releases of Prometheus read its other encodings. */
 const PLAIN_ENCODINGS: ReadonlySet<number> = new Set([
   CHUNK_ENCODING.xor,
@@ -62,13 +62,15 @@ export class SeriesExport {
   }
 
   /** Call this for all blocks of a day before any of them is added. */
-  async noteRevisions(block: Block, chosen: Batch["chosen"]): Promise<void> {
+  async noteParts(block: Block, chosen: Batch["chosen"]): Promise<void> {
     const writer = new LabelWriter(chosen.block.labels);
-    const all = await block.refs([{ name: REVISION_LABEL, type: "!=", value: "" }]);
-    for (let from = 0; from < all.length; from += REVISIONS_AT_ONCE) {
-      const some = all.subarray(from, from + REVISIONS_AT_ONCE);
-      const { refs, labels } = await block.labelsOfRefs(some, chosen);
-      for (const series of refs.keys()) this.#parts.noteRevision(writer.of(labels, series));
+    for (const name of HIDDEN_LABELS) {
+      const all = await block.refs([{ name, type: "!=", value: "" }]);
+      for (let from = 0; from < all.length; from += PARTS_AT_ONCE) {
+        const some = all.subarray(from, from + PARTS_AT_ONCE);
+        const { refs, labels } = await block.labelsOfRefs(some, chosen);
+        for (const series of refs.keys()) this.#parts.notePart(writer.of(labels, series));
+      }
     }
   }
 
@@ -114,7 +116,7 @@ export class SeriesExport {
   ): DaySplitter {
     const { set, clipped, chosen } = batch;
     const { revision, otlp } = partOf(set, series);
-    const isPart = revision > 0 || otlp !== "" || this.#parts.isRevised(labels);
+    const isPart = revision > 0 || otlp !== "" || this.#parts.hasParts(labels);
     const splitter = isPart ? this.#parts.splitter : this.#splitter;
     const copied = [];
     const end = set.chunkOffsets[series + 1] as number;
