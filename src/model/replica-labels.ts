@@ -2,6 +2,7 @@
  * The labels by which reads deduplicate the replicas of an HA pair. In a federated query, each tenant's series are deduplicated by its
  * own labels, and one list holds them all.
  */
+import { isHiddenLabel } from "./hidden-labels.ts";
 import type { Labels } from "./labels.ts";
 import type { Limits } from "./limits.ts";
 
@@ -51,11 +52,12 @@ export function hasTenantEntries(entries: readonly string[]): boolean {
   return entries.some((entry) => entry.includes(SEPARATOR));
 }
 
-/** The label names that apply to a tenant's series. */
+/** The label names that apply to a tenant's series. The parts of a series are no replicas, so a hidden label never does. */
 export function replicaLabelsFor(entries: readonly string[], tenant: string): string[] {
   const own = tenant + SEPARATOR;
-  return entries.flatMap((entry) => {
+  const names = entries.flatMap((entry) => {
     if (entry.startsWith(own)) return entry.slice(own.length);
     return entry.includes(SEPARATOR) ? [] : entry;
   });
+  return names.filter((name) => !isHiddenLabel(name));
 }

@@ -20,6 +20,8 @@ interface Use {
   readonly isInSubquery?: boolean;
   /** An operator looks for a partner with the same `otel_start_time`. */
   readonly isJoined?: boolean;
+  /** A subquery collects the steps by their labels, and a writer has `otel_start_time` only at some of them. */
+  readonly isCollected?: boolean;
 }
 
 export class PointWarnings {
@@ -48,6 +50,8 @@ export class PointWarnings {
   ofOverlap(labels: LabelSet): void {
     if (this.#uses.some(({ isJoined }) => isJoined === true))
       this.ofProcesses(labels, "their series cannot be matched between metrics");
+    if (this.#uses.some(({ isCollected }) => isCollected === true))
+      this.ofProcesses(labels, "a subquery of their series may count one twice");
   }
 
   ofProcesses(labels: LabelSet, consequence: string): void {
@@ -77,14 +81,14 @@ export class PointWarnings {
 function useBelow(expr: Expr, use: Use): Use {
   switch (expr.kind) {
     case "subquery":
-      return { ...use, isInSubquery: true };
+      return { ...use, isInSubquery: true, isCollected: true };
     case "call":
       if (functionInfo(expr.name).range === undefined) return use;
       return { ...use, fn: expr.name, isInSubquery: false };
     case "aggregate": {
       const isChoice = ["topk", "bottomk", "limitk", "limit_ratio"].includes(expr.op);
       const keepsLabel = isChoice || expr.grouping.includes(START_LABEL) !== expr.without;
-      return keepsLabel ? use : { ...use, isJoined: false };
+      return keepsLabel ? use : { ...use, isJoined: false, isCollected: false };
     }
     case "binary": {
       const { matching } = expr;

@@ -14,6 +14,7 @@ import {
   type Stored,
   shownAt,
   stored,
+  valuesAt,
   warningsAt,
 } from "./fixture.ts";
 
@@ -148,6 +149,25 @@ test("joins between the metrics of several processes warn", () => {
     );
   for (const query of ["m", "m > 1", "sum(m) / sum(n)", "m / on (job) group_left sum by (job) (n)"])
     assert.deepEqual(warningsAt(query, 500, all), [], query);
+});
+
+test("a subquery warns if it may see a process with and without its start", () => {
+  const all = stored("shared", [...cumulative(0, 10, () => 30), ...cumulative(17, 10, () => 12)]);
+  assert.match(
+    warningsAt("sum(max_over_time(m[5m:1m]))", 240, all).join(),
+    /count one twice.*set service\.instance\.id/,
+  );
+  assert.deepEqual(valuesAt("max_over_time(sum(m)[5m:1m])", 240, all), [42]);
+  for (const query of ["max_over_time(sum(m)[5m:1m])", "sum(max_over_time(m[5m]))"])
+    assert.deepEqual(warningsAt(query, 240, all), [], query);
+});
+
+test("a hidden label is no replica label", () => {
+  const all = stored(
+    "shared",
+    cumulative(0, 10, () => 30),
+  );
+  assert.deepEqual(valuesAt("m", 240, all, { replicaLabels: ["__otlp__"] }), [30]);
 });
 
 test("gauges without starts are one series, which warns if two have one time", () => {
