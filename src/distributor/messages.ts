@@ -8,6 +8,7 @@ import { timeText } from "../base/time-text.ts";
 import type { HaPair } from "../kernel/host/ha-pairs.ts";
 import type { SeriesProblem } from "../kernel/host/intake-answer.ts";
 import type { RejectCode } from "../kernel/host/intake-layout.ts";
+import { isHiddenLabel } from "../model/hidden-labels.ts";
 import { formatLabels, type Label, METRIC_NAME } from "../model/labels.ts";
 import type { Limits } from "../model/limits.ts";
 import type { RejectedSamples } from "../rpc/ingester.ts";
@@ -37,12 +38,16 @@ function cut(text: string): string {
     : `${text.slice(0, SERIES_TEXT_LENGTH_MAX)}...`;
 }
 
-export function seriesText(labels: readonly Label[]): string {
-  return cut(formatLabels(labels));
+/** A hidden label is shown only if it is the `faultyName`, because then the sender has set it. */
+export function seriesText(labels: readonly Label[], faultyName?: string): string {
+  return cut(
+    formatLabels(labels.filter(({ name }) => !isHiddenLabel(name) || name === faultyName)),
+  );
 }
 
 export function problemSeriesText(problem: SeriesProblem): string {
-  return seriesText(decodeSeriesLabels(problem.series).filter((label) => label.value !== ""));
+  const labels = decodeSeriesLabels(problem.series).filter((label) => label.value !== "");
+  return seriesText(labels, problem.labelName);
 }
 
 /** The metric's name in a text about its samples; the series itself when it has none. */

@@ -193,6 +193,27 @@ test("a process whose labels change after 30 minutes does not count twice [slow]
   assertNear(await values("sum(increase(m[1h]))"), 2640);
 });
 
+test("equal totals whose attributes give the same labels both count, and their retry does not [slow]", async (t) => {
+  const { post, values } = await setUp(t);
+  const point = { ...at(Date.now() - MINUTE_MS), asInt: 1 };
+  const metrics = ["200", { intValue: 200 }].map((status) =>
+    sum(CUMULATIVE, { ...point, attributes: attributes({ status }) }),
+  );
+  for (let attempt = 0; attempt < 2; attempt++)
+    assert.equal(await post(resourceMetrics(SDK, metrics)), "200");
+  assert.deepEqual(await values("sum(m)"), [2]);
+});
+
+test("a rejection shows a series without its hidden label [slow]", async (t) => {
+  const { post } = await setUp(t, 25, { maxGlobalSeriesPerUser: 1 });
+  const point = { ...at(Date.now() - MINUTE_MS), asInt: 1 };
+  const metrics = [sum(DELTA, point), sum(DELTA, point, "n")];
+  const answer = await post(resourceMetrics({ "service.name": "shop" }, metrics));
+  assert.match(answer, /series: 'n\{job="shop"\}'/);
+  const named = { ...point, attributes: attributes({ __revision__: "1" }) };
+  assert.match(await post(resourceMetrics({}, [sum(DELTA, named)])), /'m\{__revision__="1"\}'/);
+});
+
 test("an exponential histogram keeps its zero threshold [slow]", async (t) => {
   const { post, values } = await setUp(t);
   const metricOf = (zeroThreshold: number): object => {

@@ -2,7 +2,7 @@
 import { crc32 } from "node:zlib";
 import { OTLP_PART } from "../../model/hidden-labels.ts";
 import { type PointTimes, SHIFT_MS_MAX, type StartsPart } from "../../model/point-times.ts";
-import type { Attribute } from "../../wire/otlp/attributes.ts";
+import { type Attribute, valueOf } from "../../wire/otlp/attributes.ts";
 import type { DataPoint } from "../../wire/otlp/data-point.ts";
 import type { ProtoReader, Span } from "../../wire/otlp/proto-reader.ts";
 import type { Metric, Scope } from "../../wire/otlp/request.ts";
@@ -58,9 +58,15 @@ export class Placer {
   }
 }
 
-/** A writer's shift and tag stay the same, so that its samples compress well. */
-export function placeTotal(point: DataPoint): Placement {
-  return placed(OTLP_PART.sharedStarts, point, mixed(point.startMs) & SHIFT_MS_MAX, 0);
+/** A writer's shift and tag stay the same, so that its samples compress well. The tag keeps streams apart that get the same labels. */
+export function placeTotal(reader: ProtoReader, point: DataPoint): Placement {
+  let tag = 0;
+  for (const attribute of point.attributes) {
+    // The number 200 has the same text as the string, but not the same source.
+    const keyHash = crc32(reader.slice(attribute.key), Number(attribute.source === reader.bytes));
+    tag = (tag + mixed(crc32(valueOf(attribute), keyHash))) >>> 0;
+  }
+  return placed(OTLP_PART.sharedStarts, point, mixed(point.startMs) & SHIFT_MS_MAX, tag);
 }
 
 export function hasStart({ startMs, timeMs }: DataPoint): boolean {

@@ -262,11 +262,12 @@ class Translator {
     } else {
       // A start sample can only say that a total was zero at its start, so a later zero is a point of its own.
       const zero = givenMs ? zeroOf(point, givenMs) : undefined;
-      if (zero) series.write(family, zero, { part, placement: placeTotal(zero), zeroMs: 0 });
+      if (zero)
+        series.write(family, zero, { part, placement: placeTotal(this.#reader, zero), zeroMs: 0 });
       countBefore = series.seriesCount;
       series.write(family, point, {
         part,
-        placement: placeTotal(point),
+        placement: placeTotal(this.#reader, point),
         zeroMs: zero ? 0 : zeroMs,
       });
     }
