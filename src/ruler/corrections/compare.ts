@@ -193,8 +193,8 @@ function* differencesOf(
       const isAdded = result !== undefined && (sample?.value ?? "stale") === "stale";
       differences.push({ labels, timeMs, value, isAdded, revision: (sample?.revision ?? -1) + 1 });
     }
-    const last = differences.length > count ? differences.at(-1) : undefined;
-    const end = last?.isAdded === true ? endAfter(subject, last, old) : undefined;
+    const isGiven = own?.values.has(steps[1]) === true && !failures.has(steps[1]);
+    const end = isGiven ? endAfter(subject, labels, old) : undefined;
     if (end !== undefined) differences.push(end);
     reserve(DIFFERENCE_BYTES * (differences.length - count));
   }
@@ -202,12 +202,12 @@ function* differencesOf(
 }
 
 /**
- * Ends a series that is added at the last step of a text, because no later rule knows of it. The marker comes a millisecond before
- * the next step of a rule that may continue the series, so it neither displaces that sample nor leaves a gap.
+ * Ends a series after the last step of a text. The runner does not know one that a correction has added, or one from before a restart.
+ * The marker comes a millisecond before the next step of a rule that may continue the series, so it displaces no sample and leaves no gap.
  */
 function endAfter(
-  { plan, inForce, namesakes }: Subject,
-  { labels, timeMs: lastMs }: Difference,
+  { plan, steps: [, lastMs], inForce, namesakes }: Subject,
+  labels: Labels,
   stored: StoredSeries | undefined,
 ): Difference | undefined {
   if (lastMs + plan.intervalMs <= inForce[1]) return undefined;

@@ -219,6 +219,19 @@ for (const [edit, rule, more, sum] of [
     }));
 }
 
+test("the series of a text end with it, if the edit comes before the first evaluation after an outage [slow]", () =>
+  Site.run([], async (site) => {
+    await site.put([BY_CLUSTER]);
+    await cutOff(site, 60);
+    await site.stop();
+    await site.until(500);
+    await site.start();
+    await site.put([{ ...BY_CLUSTER, expr: "sum(rate(c[1m]))" }]);
+    await site.push([A, B].map((labels) => counter(labels, scrapes(60, 500))));
+    await site.send(680, both);
+    assert.deepEqual(await site.values("sum(cluster:c)", 15, 650), new Set(["180"]));
+  }));
+
 test("a series that a correction adds has no gap where another group continues it [slow]", () =>
   Site.run([], async (site) => {
     await site.put([BY_CLUSTER]);
