@@ -135,9 +135,10 @@ export class Site {
   }
 
   async until(second: number): Promise<void> {
+    const endMs = Math.round(timeOf(second));
     // The compactor's and the bucket's work needs turns of the event loop.
-    while (this.second < second) {
-      await this.clock.advance(Math.min(5_000, Math.round(1000 * (second - this.second))));
+    while (this.clock.nowMs() < endMs) {
+      await this.clock.advance(Math.min(5_000, endMs - this.clock.nowMs()));
       await settle();
     }
   }
