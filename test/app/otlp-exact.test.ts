@@ -193,6 +193,38 @@ test("a process whose labels change after 30 minutes does not count twice [slow]
   assertNear(await values("sum(increase(m[1h]))"), 2640);
 });
 
+test("the workers of one process add up if their resources differ in an attribute of the user's [slow]", async (t) => {
+  const { process, wait, values } = await setUp(t);
+  const workers = [30, 12].map((count) => ({
+    count,
+    ...process({ "host.name": "h", "process.pid": 1, "worker.id": count }),
+  }));
+  for (let minute = 0; minute < 7; minute++) {
+    for (const { count, record, send } of workers) {
+      record(count);
+      wait(MINUTE_MS / 2);
+      await send();
+    }
+  }
+  for (const query of totalsOf("increase", "5m")) assertNear(await values(query), 5 * 42);
+});
+
+test("a named process stays one series while an attribute of the user's comes and goes [slow]", async (t) => {
+  const { post, wait, values } = await setUp(t);
+  const startMs = Date.now();
+  for (let minute = 1; minute <= 8; minute++) {
+    wait(MINUTE_MS);
+    const resource = { ...POD, "process.pid": "1", ...(minute % 3 !== 0 && { team: "a" }) };
+    const metrics = [
+      sum(CUMULATIVE, { ...at(startMs), asInt: 100 * minute }),
+      gauge({ ...at(0), asInt: minute }),
+    ];
+    assert.equal(await post(resourceMetrics(resource, metrics)), "200");
+    assert.deepEqual(await values("g"), [minute]);
+    assertNear(await values("increase(m[1h])"), 100 * minute);
+  }
+});
+
 test("equal totals whose attributes give the same labels both count, and their retry does not [slow]", async (t) => {
   const { post, values } = await setUp(t);
   const point = { ...at(Date.now() - MINUTE_MS), asInt: 1 };

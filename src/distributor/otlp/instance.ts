@@ -11,6 +11,8 @@ export interface DerivedInstance {
   /** No other process sends this resource. */
   readonly namesProcess: boolean;
   readonly isFromSdk: boolean;
+  /** The name leaves out an attribute in which the resources of one process may differ, such as a worker's number. */
+  readonly mayHaveSiblings: boolean;
 }
 
 type Attributes = readonly (readonly [key: string, value: string])[];
@@ -45,7 +47,7 @@ export function deriveInstance(
   const namesProcess = place !== "" && pid !== "";
   const isNamed = namesProcess || container !== "" || attributes.has("container.name");
   const isFromSdk = attributes.has("telemetry.sdk.name");
-  // An SDK has one resource, but a Collector's receiver may have one for each table of a pod's database.
+  // An SDK mostly has one resource, but a Collector's receiver may have one for each table of a pod's database.
   const identifies = (key: string): boolean =>
     !isNamed || SURROUNDINGS.test(key) || (!isFromSdk && !DESCRIBES.test(key));
   const identifying = [...rest].filter(([key]) => identifies(key) && !isReplicaKey(key));
@@ -56,6 +58,9 @@ export function deriveInstance(
     isRenamed: identifying.length < rest.size,
     namesProcess,
     isFromSdk,
+    mayHaveSiblings: rest
+      .keys()
+      .some((key) => !identifies(key) && !DESCRIBES.test(key) && !isReplicaKey(key)),
   };
 }
 

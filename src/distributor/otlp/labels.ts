@@ -155,9 +155,10 @@ export class LabelTranslator {
     return this.#hasInstanceId || this.#derived?.namesProcess === true;
   }
 
-  /** Whether several processes of an SDK may send the resource, so that only start times tell them apart. */
+  /** Whether several processes or resources of an SDK may get these labels, so that only start times tell them apart. */
   get isShared(): boolean {
-    return this.#derived?.isFromSdk === true && !this.#derived.namesProcess;
+    const derived = this.#derived;
+    return derived?.isFromSdk === true && (!derived.namesProcess || derived.mayHaveSiblings);
   }
 
   /** Whether release 0.5.0 gave the resource another `instance`. */
@@ -167,7 +168,7 @@ export class LabelTranslator {
 
   /** Takes the start of the following points' totals, or 0 if they have none. */
   setFormerStart(startMs: number): void {
-    this.#formerStartMs = this.isShared ? startMs : 0;
+    this.#formerStartMs = this.isShared && !this.namesProcess ? startMs : 0;
   }
 
   setScope({ name, version, schemaUrl, attributes = [] }: Scope): void {

@@ -254,7 +254,7 @@ class Translator {
     if (!this.#labels.isShared || family.isPlainDelta) {
       series.write(family, point, { zeroMs: zeroMs < point.timeMs ? zeroMs : 0 });
     } else if (!hasStart(point)) {
-      this.#warn(metric, NO_START);
+      if (!this.#labels.namesProcess) this.#warn(metric, NO_START);
       series.write(family, point, { part, zeroMs: 0 });
     } else if (family.kind === "gauge") {
       const placement = this.#place(OTLP_PART.sharedStarts, source, metric, span, point);
