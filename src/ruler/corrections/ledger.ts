@@ -34,8 +34,8 @@ export interface Item {
   readonly version: Version;
   rule: Rule;
   dirty: readonly Span[];
-  /** False while the steps are only checked in case, as after a restart. If that is impossible, nobody needs to know. */
-  isSure: boolean;
+  /** The steps before this time are only checked in case, as after a restart. If that is impossible, nobody needs to know. */
+  sureMs: number;
   /** This is set while attempts fail. Its times are monotonic. */
   problem: { text: string; sinceMs: number; count: number; retryMs: number } | undefined;
 }
@@ -59,7 +59,7 @@ export class Version {
     this.span = span;
     this.items = recordingRules(text.plan)
       .filter(({ name }) => text.backfilled?.rules.includes(name) ?? true)
-      .map((rule) => ({ version: this, rule, dirty: [], isSure: false, problem: undefined }));
+      .map((rule) => ({ version: this, rule, dirty: [], sureMs: Infinity, problem: undefined }));
   }
 }
 
@@ -126,7 +126,7 @@ export class Ledger {
     for (const item of version.items) {
       const later = within(version.plan, item.dirty, [untilMs + 1, Infinity]);
       item.dirty = within(version.plan, item.dirty, version.span);
-      for (const span of later) this.markName(item.rule.name, span, item.isSure);
+      for (const span of later) this.markName(item.rule.name, span, item.sureMs <= span[1]);
     }
   }
 
@@ -140,7 +140,7 @@ export class Ledger {
         spans = without(version.plan, spans, backfilled.steps);
     }
     for (const span of spans) item.dirty = withSteps(item.dirty, span, version.plan.intervalMs);
-    item.isSure ||= isSure && spans.length > 0;
+    if (isSure) item.sureMs = Math.min(item.sureMs, spans[0]?.[0] ?? Infinity);
     return spans.length > 0;
   }
 
@@ -172,7 +172,7 @@ export class Ledger {
       for (const read of readsOf(plan, reader.rule, this.#evaluation)) {
         if ((read.name ?? item.rule.name) !== item.rule.name) continue;
         if (!mayRead([read.matchers], item.rule)) continue;
-        this.mark(reader, clipped(timesReading(read, times), bounds), item.isSure);
+        this.mark(reader, clipped(timesReading(read, times), bounds), item.sureMs <= times[1]);
       }
     }
   }
@@ -184,12 +184,13 @@ export class Ledger {
 
   clean(item: Item, times: Span): void {
     item.dirty = without(item.version.plan, item.dirty, times);
-    item.isSure &&= item.dirty.length > 0;
+    if (item.dirty.length === 0) item.sureMs = Infinity;
   }
 
   /** Gives up the item's dirty steps within these times. `reason` follows the word "because". */
   leaveAlone(item: Item, times: Span, reason: string, nowMs: number): void {
-    for (const span of item.isSure ? within(item.version.plan, item.dirty, times) : [])
+    const sure = clipped(times, [item.sureMs, Infinity]);
+    for (const span of sure[0] <= sure[1] ? within(item.version.plan, item.dirty, sure) : [])
       this.#note(item.rule.name, span, reason, nowMs);
     this.clean(item, times);
   }
@@ -207,9 +208,9 @@ export class Ledger {
     this.backfills = [...this.backfills.filter(({ id }) => id !== version.id), version];
     this.backfills.sort((left, right) => left.endedMs - right.endedMs);
     for (const item of this.items) {
-      const { dirty, isSure, rule } = item;
+      const { dirty, sureMs, rule } = item;
       item.dirty = [];
-      for (const span of dirty) this.markName(rule.name, span, isSure);
+      for (const span of dirty) this.markName(rule.name, span, sureMs <= span[1]);
     }
   }
 
@@ -270,7 +271,7 @@ export class Ledger {
         ...(isStored && { isStored }),
         ...(dirty.length > 0 && {
           dirty: Object.fromEntries(dirty.map(([at, item]) => [at, item.dirty])),
-          isSure: items.some(({ isSure }) => isSure),
+          isSure: items.some(({ sureMs }) => sureMs < Infinity),
         }),
       };
     });

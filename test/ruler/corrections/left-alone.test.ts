@@ -183,3 +183,18 @@ test("a series that the tenant's limit refuses does not hold up the correction o
     assert.match(warnings.join(), /^late samples .* not applied, because .*max-series-per-user$/);
     assert.equal(correcting, undefined);
   }));
+
+test("an outage after a deletion causes no warning about the steps from before it [slow]", () =>
+  Site.run([ADMIN], async (site) => {
+    await site.put([COUNT]);
+    await site.send(200, (second) => [A, C].map((labels) => counter(labels, [second])));
+    await deleteSeries(site, 'c{cluster="c"}', 0, 80);
+    await site.send(600, onlyA);
+    await site.stop();
+    await site.until(800);
+    await site.start();
+    await site.push([counter(A, scrapes(600, 800))]);
+    await site.send(980, onlyA);
+    await site.assertRight(COUNT, 200, 950);
+    assert.equal((await site.rule("r")).warnings, undefined);
+  }));
