@@ -15,6 +15,10 @@ export interface Area {
 export const CORE = `readme config bad-input shutdown kill security cluster-repair cluster-prometheus ruler prometheus
   prometheus-api peer-clients promql-scripts otlp histograms query-frontend block-upload import cardinality sidecar s3-life upgrade`;
 
+/** These take a third of all CPU time, so `--short` leaves them out. The simulators have the same kinds of fault, and other files build packages. */
+export const LONG = `cluster-completeness cluster-topology different-buckets exchanged-bucket foreign-deletions look-back
+  s3-kill s3-operations single-completeness install kubernetes release`;
+
 /** A change below one of these selects every area. */
 export const SHARED = [
   ".ci/",
@@ -190,6 +194,8 @@ export function filesOf(tests: string): string[] {
 export const ALL_FILES = [
   ...new Set([CORE, ...Object.values(AREAS).map(({ tests }) => tests)].flatMap(filesOf)),
 ];
+
+export const SHORT_FILES = ALL_FILES.filter((file) => !filesOf(LONG).includes(file));
 
 /** The core, the areas of the changed paths, and test files that have changed themselves. */
 export function select(changed: readonly string[]): { areas: string[]; files: string[] } {

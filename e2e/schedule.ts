@@ -6,6 +6,9 @@ import { filesOf } from "./areas.ts";
 const UNRECORDED = { wallSeconds: 60, cpuSeconds: 25 };
 /** These add a bridge to the host, and Chromium fails its requests when an address changes. So they run before any browser does. */
 const WITH_BRIDGE = filesOf("cluster-partition ruler-partition");
+const WITH_BROWSER = /explore|operator-pages|manual-query|ui-browser/;
+/** So many long files without a browser keep the other places busy until the bridges are gone. */
+const BEFORE_BROWSERS = 6;
 /** Its many servers work at a fixed rate. Beside other files it takes three times as long, and so three times the CPU. */
 const ALONE = filesOf("rolling-upgrade");
 
@@ -18,7 +21,9 @@ export function inOrder(files: readonly string[], recorded: readonly FileTime[])
   const longest = timesOf(files, recorded)
     .sort((left, right) => right.wallSeconds - left.wallSeconds)
     .map(({ path }) => path);
-  return [...new Set([...WITH_BRIDGE.filter((file) => files.includes(file)), ...longest])];
+  const bridges = WITH_BRIDGE.filter((file) => files.includes(file));
+  const first = longest.filter((file) => !WITH_BROWSER.test(file)).slice(0, BEFORE_BROWSERS);
+  return [...new Set([...bridges, ...first, ...longest])];
 }
 
 /** The runs that follow each other, each with its name and its files. */

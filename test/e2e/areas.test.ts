@@ -4,7 +4,17 @@ import { existsSync, globSync, mkdtempSync, readdirSync, rmSync, writeFileSync }
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import { ALL_FILES, AREAS, CORE, changedSince, filesOf, SHARED, select } from "../../e2e/areas.ts";
+import {
+  ALL_FILES,
+  AREAS,
+  CORE,
+  changedSince,
+  filesOf,
+  LONG,
+  SHARED,
+  SHORT_FILES,
+  select,
+} from "../../e2e/areas.ts";
 import { halves, inOrder, passes } from "../../e2e/schedule.ts";
 import { readTimes } from "../testkit/file-times.ts";
 import { timeReport } from "../testkit/run-files.ts";
@@ -27,6 +37,11 @@ test("e2e/areas.ts has every folder of src/ and e2e/, and no path that is gone",
   assert.deepEqual(unlisted, []);
   const gone = prefixes.filter((prefix) => !existsSync(join(root, prefix)));
   assert.deepEqual(gone, []);
+});
+
+test("a short run has the core, and lacks only the long files", () => {
+  assert.deepEqual([...SHORT_FILES, ...filesOf(LONG)].sort(), ALL_FILES.toSorted());
+  assert.ok(filesOf(CORE).every((file) => SHORT_FILES.includes(file)));
 });
 
 test("a change selects the core, its areas and changed test files", () => {
