@@ -149,8 +149,7 @@ test("after kill -9 of tool and server, it resumes and gives cached queries prom
   await using folder = await temporaryFolder("ruler-backfill");
   const at = (name: string): string => join(folder.path, name);
   const hours = 30;
-  // For a minute after a start, the cache serves only times before the out-of-order window.
-  const startS = await writeBlocks(folder.path, at("source"), { hours, stepS: 300 }, 375);
+  const startS = await writeBlocks(folder.path, at("source"), { hours, stepS: 300 });
   const endS = startS + hours * HOUR_S;
   const options = {
     dataDirectory: at("data"),

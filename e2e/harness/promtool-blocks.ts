@@ -39,9 +39,8 @@ export async function writeBlocks(
   folder: string,
   database: string,
   data: BlockData = { hours: HOURS, stepS: 30 },
-  ageHours = 39,
 ): Promise<number> {
-  const startS = Math.floor(Date.now() / 1000 / HOUR_S - ageHours - data.hours) * HOUR_S;
+  const startS = Math.floor(Date.now() / 1000 / HOUR_S - 39 - data.hours) * HOUR_S;
   const input = join(folder, "samples.txt");
   await writeFile(input, openMetrics(startS, data));
   // It reads all of its input for each block.

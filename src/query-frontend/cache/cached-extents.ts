@@ -15,7 +15,7 @@ import {
   changedFromMs,
   isSettled,
   isValid,
-  lateMaxMs,
+  LATE_MAX_MS,
   provisionalMs,
   type Validation,
 } from "./validity.ts";
@@ -140,7 +140,7 @@ export class CachedExtents {
     const { stored } = extent;
     const reads = this.#readsOf(extent);
     if (stored === undefined || reads === undefined) return undefined;
-    const scope = { reads, lateMaxMs: this.#lateMaxMs };
+    const scope = { reads, lateMaxMs: LATE_MAX_MS };
     if (!isValid(stored, scope, state)) return undefined;
     const changedMs = changedFromMs(stored, reads, state);
     return changedMs === undefined ? extent : this.#before(extent, changedMs);
@@ -173,10 +173,6 @@ export class CachedExtents {
     return left && clippedExtent(extent, left);
   }
 
-  get #lateMaxMs(): number {
-    return lateMaxMs(this.#query.planned.limits);
-  }
-
   #readsOf({ startMs, endMs }: Extent): TimeRange | undefined {
     const { plan, window } = this.#query.planned;
     return readRange(plan, { startMs, endMs, stepMs: window.stepMs });
@@ -186,7 +182,7 @@ export class CachedExtents {
   #hasSettled(extent: KnownExtent): boolean {
     const reads = this.#readsOf(extent);
     if (reads === undefined || extent.stored === undefined) return false;
-    const isSettledAt = (timeMs: number): boolean => isSettled(timeMs, reads, this.#lateMaxMs);
+    const isSettledAt = (timeMs: number): boolean => isSettled(timeMs, reads, LATE_MAX_MS);
     return isSettledAt(this.#query.nowMs) && !isSettledAt(extent.stored.checkedAtMs);
   }
 }

@@ -18,7 +18,7 @@ import type { LabelsQuery, ListResult } from "../../query/service.ts";
 import { labelsWindow } from "../../query/window.ts";
 import { type FrontendCache, invalidationStateOf } from "./frontend-cache.ts";
 import type { InvalidationState } from "./invalidation-state.ts";
-import { changedFromMs, isValid, lateMaxMs, type Validation } from "./validity.ts";
+import { changedFromMs, isValid, LATE_MAX_MS, type Validation } from "./validity.ts";
 
 export interface ListRequest {
   readonly tenant: string;
@@ -114,7 +114,7 @@ export class LabelsCache {
     const key = keyOf(request, days);
     const [entry] = await lists.get([key]);
     const stored = entry && readEntry(entry);
-    if (stored !== undefined && isValidList(stored, days, state, limits)) {
+    if (stored !== undefined && isValidList(stored, days, state)) {
       metrics.hits.inc(REQUEST);
       return stored.list;
     }
@@ -185,13 +185,8 @@ function keyOf(
   return `lists:${tenant}:${createHash("sha256").update(identity).digest("base64url")}`;
 }
 
-function isValidList(
-  stored: Validation,
-  reads: TimeRange,
-  state: InvalidationState,
-  limits: Limits,
-): boolean {
-  const scope = { reads, lateMaxMs: lateMaxMs(limits) };
+function isValidList(stored: Validation, reads: TimeRange, state: InvalidationState): boolean {
+  const scope = { reads, lateMaxMs: LATE_MAX_MS };
   const isSame = isValid(stored, scope, state);
   return isSame && changedFromMs(stored, reads, state) === undefined;
 }

@@ -19,10 +19,8 @@ export interface ReadScope {
   readonly lateMaxMs: number;
 }
 
-/** A day, for senders that were disconnected, or the out-of-order window if longer. */
-export function lateMaxMs({ outOfOrderTimeWindowMs }: Limits): number {
-  return Math.max(24 * HOUR_MS, outOfOrderTimeWindowMs);
-}
+/** Older results outlast an ingester's restart, because it reports the hours that it holds. */
+export const LATE_MAX_MS = 24 * HOUR_MS;
 
 /** Results this recent have a short TTL. Not the whole window, or every tenant would recompute hours for a backlog that few have. */
 export function provisionalMs({ outOfOrderTimeWindowMs }: Limits): number {
