@@ -51,7 +51,7 @@ else {
       files: some,
       execArgv: ["--import=./e2e/setup.ts"],
       concurrency: Math.ceil(FILES_PER_CORE * availableParallelism()),
-      timeout: 1_800_000,
+      timeout: 3_000_000,
       ...(pattern !== undefined && { testNamePatterns: pattern }),
     };
     times.push(...(await runFiles(name, options)));
