@@ -13,14 +13,14 @@ const PROCESSES_MAX = 100_000;
 
 export class NewCounters {
   readonly #deps: StoredSamplesDependencies;
-  /** By process: the most series that one of its exports had. */
+  /** This holds the number of series in each process's largest export. */
   readonly #seriesCounts = byProcess();
 
   constructor(deps: StoredSamplesDependencies) {
     this.#deps = deps;
   }
 
-  /** By the number of a new counter's point, returns the time of its process's previous export. */
+  /** The result maps the number of each new counter's point to the time of its process's previous export. */
   async zerosMs(
     to: Destination,
     exports: readonly ResourceExport[],

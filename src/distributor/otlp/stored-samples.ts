@@ -9,7 +9,7 @@ import { type ListedSeries, writeSample } from "./series.ts";
 
 export interface StoredSamplesDependencies {
   readonly distributor: Pick<Distributor, "rowsOf" | "validTimesOf">;
-  /** By row, from a quorum of ingesters. */
+  /** This asks a quorum of ingesters for the last sample of each row. */
   readonly lastSamples: (
     tenant: string,
     batch: SeriesBatch,

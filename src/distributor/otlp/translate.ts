@@ -71,14 +71,14 @@ export interface TranslationOptions {
   readonly limits: TranslationLimits;
   /** The result lists these series, and its body is of no use. */
   readonly lists?: Listing;
-  /** By the number of a point, it says when its counters were zero, or 0 for no zero. That overrides the point's start. */
+  /** This maps a point's number to the time at which its counters were zero, and overrides its start. The time 0 means no zero. */
   readonly zerosMs?: ReadonlyMap<number, number>;
   /** Points at other times will be rejected, and get no `target_info`. */
   readonly validTimes?: ValidTimes | undefined;
   /** A larger result throws `tooLarge()`: labels are repeated for each series, so it can be many times the request. */
   readonly bytesMax: number;
   readonly tooLarge: () => Error;
-  /** For what is kept of resources and points. More throws AllowanceExceeded. */
+  /** This limits the memory for resources and points. A request that needs more throws AllowanceExceeded. */
   readonly objectBytesMax?: number;
   /** The generator yields after about this many bytes, read and written together. */
   readonly sliceBytes: number;

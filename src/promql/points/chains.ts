@@ -151,7 +151,7 @@ function startOf({ startMs, endMs }: Point): number | undefined {
   return startMs !== undefined && startMs < endMs ? startMs : undefined;
 }
 
-/** Of several points that end at one time, a delta continues the one that is most like it in length. Returns its place in `indexes`. */
+/** A delta continues the point that is most like it in length, if several end at its start. The result is a position in `indexes`. */
 function nearest(points: readonly Point[], indexes: readonly number[], startMs: number): number {
   const distanceAt = (at: number): number =>
     at in indexes ? Math.abs(points[indexes[at]!]!.startMs! - startMs) : Infinity;

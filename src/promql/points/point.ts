@@ -5,7 +5,7 @@ export interface Point {
   readonly endMs: number;
   /** The start is undefined if the sender gave none, and for samples that are stored without a hidden label. */
   readonly startMs: number | undefined;
-  /** For a histogram, this is its count. */
+  /** A histogram has its count here. */
   readonly value: number;
   /** Queries hold a record of the kernel here, and remote read a protobuf message. */
   readonly histogram: Uint8Array | undefined;

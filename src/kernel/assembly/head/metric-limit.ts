@@ -12,7 +12,7 @@ let seriesMax: u32 = 0;
 /** Metric names that it does not apply to, each followed by a comma. */
 let exempt: usize = 0;
 let exemptLength: u32 = 0;
-/** In this append, the first `scanned` postings of that pair were found to have so many uncounted series. */
+/** An append resumes its scan here: the first `scanned` postings of `scannedPair` have `scannedUncounted` series that do not count. */
 let scannedPair: i32 = -1;
 let scanned: u32 = 0;
 let scannedUncounted: u32 = 0;
