@@ -191,8 +191,12 @@ test("two of three are dead: writes and queries fail and name them, and recover 
   const dead = [cluster.node("ingester-1"), cluster.node("ingester-3")];
   for (const ingester of dead) await ingester.kill();
   await cluster.seen({ "ingester-1": "UNHEALTHY", "ingester-3": "UNHEALTHY" });
+  // A request that began before the ring knew of both deaths names only the replica that it could not reach.
+  await Promise.all([load.writer.stop(), load.reader.stop()]);
   load.writer.refusals.length = 0;
   load.reader.failures.length = 0;
+  load.writer.start();
+  load.reader.start();
   await pollUntil("failures to be noticed", 30_000, () =>
     load.writer.serverErrors.length > 3 && load.reader.failures.length > 3 ? true : undefined,
   );

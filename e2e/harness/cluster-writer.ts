@@ -64,7 +64,7 @@ export class ClusterWriter {
     this.#work = Promise.all(this.#acknowledged.map((_, connection) => this.#send(connection)));
   }
 
-  /** Every request that was begun has been acknowledged then. */
+  /** Waits for the responses to the requests in flight. */
   async stop(): Promise<void> {
     this.#isStopped = true;
     await this.#work;
