@@ -12,9 +12,10 @@ import { compare, LOSS_MAX } from "./losses.ts";
 import { ingest } from "./programs/ingest.ts";
 import { queries } from "./programs/queries.ts";
 import { restart } from "./programs/restart.ts";
+import { smallQueries } from "./programs/small-queries.ts";
 import { baselineOf, MUNINN } from "./servers/kinds.ts";
 
-const PROGRAMS = [ingest, restart, queries];
+const PROGRAMS = [ingest, restart, queries, smallQueries];
 
 const { positionals, values } = parseArgs({
   allowPositionals: true,

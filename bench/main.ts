@@ -68,6 +68,7 @@ import { rules } from "./programs/rules.ts";
 import { senders } from "./programs/senders.ts";
 import { shards } from "./programs/shards.ts";
 import { smallDay } from "./programs/small-day.ts";
+import { smallQueries } from "./programs/small-queries.ts";
 import { soaks } from "./programs/soak.ts";
 import { start } from "./programs/start.ts";
 import { storeGateway } from "./programs/store-gateway.ts";
@@ -107,6 +108,7 @@ const PROGRAMS = [
   restart,
   query24h,
   queries,
+  smallQueries,
   manySeries,
   manySeriesMillion,
   manySeriesReplicas,

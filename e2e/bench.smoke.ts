@@ -61,6 +61,7 @@ const ROWS: Readonly<Record<string, readonly string[]>> = {
   blocks: ["block-bytes"],
   cut: ["cut-cpu", "cut-time", "push-p99-under-cut"],
   queries: ["query-rate-cpu", "query-series-cpu", "query-month-cpu", "query-peak-memory"],
+  "small-queries": ["small-cpu", "small-cold-cpu"],
   "many-series": ["many-rate", "many-rate-blocks", "many-resident"],
   "many-series-million": ["million-all"],
   "many-series-replicas": ["replicas-rate"],
