@@ -135,8 +135,8 @@ export class GroupRunner {
         onMissed(timeMs);
       },
     });
-    this.#stored = new GroupState(this.evaluator, deps.state, clock);
     this.#provisional = new ProvisionalAlerts(this.evaluator, options, deps);
+    this.#stored = new GroupState(this.evaluator, this.#provisional, deps.state, clock);
     const takeNewerAlerts = (): Promise<boolean> => this.#takeNewerAlerts();
     this.#announcer = new Announcer(this.#provisional, options, { ...deps, takeNewerAlerts });
     this.#sleeper = new Sleeper(clock, this.#stopped.signal);
@@ -174,10 +174,11 @@ export class GroupRunner {
   }
 
   /** Stops the runner for a shutdown, and advances an idle group's cursor to the present. */
-  shutDown(): Promise<void> {
+  async shutDown(): Promise<void> {
     const nowMs = this.#renewedMs();
     if (nowMs !== undefined) this.#stored.saveCursor(nowMs);
-    return this.stop();
+    await this.stop();
+    await this.#stored.retryProvisional(this.#cursorMs ?? 0, new AbortController().signal, true);
   }
 
   /** Stops the runner for a new owner. If the alerts are stored, queued notifications are dropped, as they could arrive out of order. */
@@ -221,7 +222,6 @@ export class GroupRunner {
     this.#cursorMs = this.#takenAtMs = storedMs ?? ownedMs;
     this.#deps.history?.onResume(plan, this.#cursorMs, storedMs);
     this.#note({ kind: "resumed" });
-    this.#provisional.drop();
     this.#announcer.update();
     // A catch-up may end the stored alerts, so they are repeated only if it takes a while.
     if (nextTimeMs(plan, this.#cursorMs) <= this.#deps.clock.nowMs())
@@ -267,6 +267,8 @@ export class GroupRunner {
         return this.#wait(action, startMs);
       case "wait":
         if (action.reason !== "rules") this.#provisional.pause();
+        if (action.reason === "backlog")
+          await this.#stored.retryProvisional(facts.cursorMs, this.#stopped.signal);
         return this.#wait(action, startMs);
     }
   }
@@ -384,6 +386,7 @@ export class GroupRunner {
     if (!(await this.#provisional.advance(cursor, failedAtMs, signal))) return;
     await this.#announcer.checkSamples();
     const isOvertaken = await this.#takeNewerAlerts();
+    if (!isOvertaken && !this.#checkPause()) await this.#stored.save(cursor.timeMs, signal);
     this.#announcer.update();
     if (!this.#checkPause()) this.#announcer.notify(isOvertaken ? "firing" : "all");
   }
@@ -452,9 +455,7 @@ export class GroupRunner {
   /** Takes the stored alerts if another ruler has come further. Returns whether it has. */
   async #takeNewerAlerts(): Promise<boolean> {
     const stored = await this.#stored.readAlerts(this.#stopped.signal, POLL_MS);
-    const isNewer = this.#stored.takeNewerAlerts(stored?.state, this.#cursorMs ?? 0);
-    if (isNewer) this.#provisional.drop();
-    return isNewer;
+    return this.#stored.takeNewerAlerts(stored?.state, this.#cursorMs ?? 0);
   }
 
   /** Continues from the stored state if another ruler has come further. */

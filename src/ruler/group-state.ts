@@ -24,6 +24,13 @@ export interface Found {
 
 type Group = Pick<GroupEvaluator, "plan" | "rules" | "recount">;
 
+/** These are the alerts that were sent while writes failed. A next owner needs them to resolve the false ones. */
+export interface Provisional {
+  /** This is undefined once the group's own alerts have taken over. */
+  readonly unsettled: { fromMs: number; toMs: number; rules: readonly RuleState[] } | undefined;
+  restore(stored: AlertState["provisional"]): void;
+}
+
 /** How long a new owner tries to read the stored state before it runs without it, and how often. */
 const READ = { forMs: 30_000, everyMs: 1_000 };
 /** Unchanged alerts are stored this often, to refresh their values and annotations. */
@@ -48,6 +55,7 @@ export function movedCursorMs(
 
 export class GroupState {
   readonly #group: Group;
+  readonly #provisional: Provisional;
   readonly #store: StateStore;
   readonly #clock: Clock;
   /** The version of the alerts in the bucket, if it is known. */
@@ -57,8 +65,9 @@ export class GroupState {
   /** When to retry a failed write, on the monotonic clock. */
   #retryAtMs: number | undefined;
 
-  constructor(group: Group, store: StateStore, clock: Clock) {
+  constructor(group: Group, provisional: Provisional, store: StateStore, clock: Clock) {
     this.#group = group;
+    this.#provisional = provisional;
     this.#store = store;
     this.#clock = clock;
   }
@@ -133,9 +142,13 @@ export class GroupState {
     this.#group.recount();
     // Do not send replaced alerts before the next evaluation: some may have been resolved since.
     if (isReplaced) for (const one of rules) one.isMuted = one.rule.kind === "alert";
+    // A later cursor is from a ruler whose writes have worked.
+    const isUnsettled = stateMs === state?.evaluatedAtMs && (doneMs ?? 0) <= (stateMs ?? 0);
+    this.#provisional.restore(isUnsettled && !isReplaced ? state?.provisional : undefined);
     this.#alertsMs = stateMs;
     const isKnown = alerts !== undefined && alerts.exists === (state !== undefined);
-    this.#version = isKnown ? versionOf(rules) : undefined;
+    const isWhole = (state?.provisional === undefined) === (this.#provisional.unsettled === undefined);
+    this.#version = isKnown && isWhole ? this.#currentVersion : undefined;
     this.#retryAtMs = undefined;
     return doneMs && movedCursorMs({ ...cursor, timeMs: doneMs, offsetMs }, plan, nowMs);
   }
@@ -147,26 +160,34 @@ export class GroupState {
     if (state.evaluatedAtMs > this.#clock.nowMs() + CLOCK_AHEAD_MS_MAX) return false;
     takeAlerts(this.#group.rules, state, state.evaluatedAtMs);
     this.#group.recount();
+    this.#provisional.restore(state.provisional);
     this.#alertsMs = state.evaluatedAtMs;
-    this.#version = versionOf(this.#group.rules);
+    this.#version = this.#currentVersion;
     return true;
   }
 
   /** Marks the stored alerts as outdated after an edit, which may change the rules that they belong to. */
   noteEdit(): void {
     if (this.#alertsMs !== undefined) this.#version = undefined;
-    else if (this.#version !== undefined && !hasAlerts(this.#group.rules) && this.isSaved)
-      this.#version = versionOf(this.#group.rules);
+    else if (this.#version !== undefined && !this.#hasAlerts && this.isSaved)
+      this.#version = this.#currentVersion;
+  }
+
+  /** Repeats a failed write of provisional alerts, because the bucket may have been on the disk that was full. */
+  async retryProvisional(cursorMs: number, signal: AbortSignal, isLast = false): Promise<void> {
+    if (this.isSaved || this.#provisional.unsettled === undefined) return;
+    if (isLast) this.#retryAtMs = 0;
+    await this.save(cursorMs, signal);
   }
 
   /** Stores the alerts if they have changed, and then the cursor. */
   async save(cursorMs: number, signal: AbortSignal): Promise<void> {
-    const { plan, rules } = this.#group;
-    const version = versionOf(rules);
+    const { plan } = this.#group;
+    const version = this.#currentVersion;
     const ageMs = Math.abs(cursorMs - (this.#alertsMs ?? cursorMs));
     if (version !== this.#version || ageMs >= REWRITE_MS) {
       if (this.#clock.monotonicMs() < (this.#retryAtMs ?? 0)) return;
-      const state = hasAlerts(rules) ? alertStateOf(rules, cursorMs) : undefined;
+      const state = this.#hasAlerts ? this.#alertState(cursorMs) : undefined;
       const isNeeded =
         state !== undefined || this.#alertsMs !== undefined || this.#version === undefined;
       if (isNeeded && !(await this.#store.writeAlerts(plan.stored.id, state, signal))) {
@@ -181,13 +202,29 @@ export class GroupState {
     this.saveCursor(cursorMs);
   }
 
-  /** Stores the cursor, unless the alerts have unsaved changes. */
+  /** Stores the cursor, unless the alerts have unsaved changes or provisional ones are still to be settled. */
   saveCursor(timeMs: number): void {
-    const { plan, rules } = this.#group;
-    if (versionOf(rules) !== this.#version) return;
-    const { stored, limit, offsetMs, intervalMs } = plan;
+    if (this.#currentVersion !== this.#version) return;
+    if (this.#provisional.unsettled !== undefined && timeMs > (this.#alertsMs ?? Infinity)) return;
+    const { stored, limit, offsetMs, intervalMs } = this.#group.plan;
     const cursor = { timeMs, limit, offsetMs, intervalMs, alertsMs: this.#alertsMs };
     this.#store.setProgress(stored.id, cursor);
+  }
+
+  get #hasAlerts(): boolean {
+    return hasAlerts(this.#group.rules) || hasAlerts(this.#provisional.unsettled?.rules ?? []);
+  }
+
+  get #currentVersion(): string {
+    const sent = this.#provisional.unsettled;
+    const own = versionOf(this.#group.rules);
+    return sent ? `${own} ${versionOf(sent.rules)} ${Math.floor(sent.toMs / REWRITE_MS)}` : own;
+  }
+
+  #alertState(cursorMs: number): AlertState {
+    const sent = this.#provisional.unsettled;
+    const provisional = sent && { ...alertStateOf(sent.rules, sent.toMs), fromMs: sent.fromMs };
+    return { ...alertStateOf(this.#group.rules, cursorMs), provisional };
   }
 }
 

@@ -11,12 +11,14 @@ import { labelsKey } from "./eval/label-sets.ts";
 import { testsAbsence } from "./eval/rule-inputs.ts";
 import type { RuleIo, RuleResult } from "./eval/rule-io.ts";
 import type { RuleState } from "./eval/rule-state.ts";
+import { type Provisional, takeAlerts } from "./group-state.ts";
 import { parsedSelectors } from "./inputs.ts";
 import type { Outages } from "./outages.ts";
 import { evaluationTimeMs, type GroupPlan, nextTimeMs, tenantsReadBy } from "./plan.ts";
 import type { Rule } from "./rules/types.ts";
 import type { Senders } from "./senders.ts";
 import type { StoredGroup } from "./store/source.ts";
+import type { AlertState } from "./store/state-format.ts";
 
 type Options = EvaluatorDependencies["options"] & { readonly forOutageToleranceMs: number };
 
@@ -39,7 +41,7 @@ const READABLE_MS = 15_000;
 /** How far back it makes up evaluations: those since writes began to fail, but no history. */
 const REACH_MS = 2 * READABLE_MS;
 
-export class ProvisionalAlerts {
+export class ProvisionalAlerts implements Provisional {
   readonly #group: GroupEvaluator;
   readonly #options: Options;
   readonly #deps: Dependencies;
@@ -48,6 +50,8 @@ export class ProvisionalAlerts {
   #readableSinceMs: number | undefined;
   /** The group's cursor when its alerts were copied, and the last time that the copy has evaluated. */
   #span: { readonly fromMs: number; toMs: number } | undefined;
+  /** True until this ruler has evaluated the copy. */
+  #isFirst = true;
   /** The rule that is being evaluated on incomplete data, and the last time when it was complete. */
   #confirmation: { readonly rule: Rule; readonly timeMs: number } | undefined;
 
@@ -69,6 +73,20 @@ export class ProvisionalAlerts {
     return rules.map((one, at) => (one.rule.kind === "alert" ? (copies[at] ?? one) : one));
   }
 
+  get unsettled(): Provisional["unsettled"] {
+    return this.#span && { ...this.#span, rules: this.rules };
+  }
+
+  /** Replaces the copy by the one that the last owner has stored, if any. */
+  restore(stored: AlertState["provisional"]): void {
+    this.drop();
+    if (stored === undefined) return;
+    const copy = (this.#copy = this.#newCopy());
+    takeAlerts(copy.rules, stored, stored.evaluatedAtMs);
+    copy.recount();
+    this.#span = { fromMs: stored.fromMs, toMs: stored.evaluatedAtMs };
+  }
+
   /** Follows an edit of the group. */
   update(): void {
     this.#copy?.update(this.plan);
@@ -78,6 +96,7 @@ export class ProvisionalAlerts {
   drop(): void {
     this.#copy?.close();
     this.#copy = this.#span = this.#readableSinceMs = undefined;
+    this.#isFirst = true;
   }
 
   /** Returns the memory of the group and its copy to the account. */
@@ -107,8 +126,9 @@ export class ProvisionalAlerts {
     else this.#readableSinceMs ??= clock.monotonicMs();
     const readableMs = failedAtMs - (this.#readableSinceMs ?? Infinity);
     if (readableMs < READABLE_MS || copy !== this.#copy) return false;
-    // The last owner's copy is lost. The same times give the same alerts again, with their timers.
-    const isRebuilt = isInherited && this.#span === undefined;
+    // The last owner may not have stored its copy. The same times give the same alerts again, with their timers.
+    const isRebuilt = isInherited && this.#isFirst;
+    this.#isFirst = false;
     const reachMs = isRebuilt ? this.#options.forOutageToleranceMs : REACH_MS;
     const span = (this.#span ??= this.#begin(copy, cursorMs));
     const nowMs = clock.nowMs();

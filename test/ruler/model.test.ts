@@ -7,6 +7,7 @@ import { checkEdits } from "./model/edits.ts";
 for (const seed of [
   ...Array.from({ length: 30 }, (_, at) => at + 1),
   46,
+  53,
   64,
   88,
   141,
@@ -16,7 +17,7 @@ for (const seed of [
   1084,
   1162,
 ]) {
-  test(`faults end no alert, keep none for long and leave no gap (seed ${seed})${seed > 1 ? " [slow]" : ""}`, async () => {
+  test(`faults end no alert, keep none for long and leave no gap (seed ${seed})${seed === 1 || seed === 53 ? "" : " [slow]"}`, async () => {
     assert.deepEqual(await check(seed), []);
   });
 }

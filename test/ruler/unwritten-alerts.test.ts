@@ -122,6 +122,33 @@ for (const second of [200, 500]) {
   });
 }
 
+for (const [end, second, isBucketFull] of [
+  ["kill", 595, false],
+  ["kill", 601, false],
+  ["kill", 620, true],
+  ["stop", 601, true],
+] as const) {
+  test(`after a ${end} at second ${second}, as writes return, false alerts are resolved and true ones go on`, async () => {
+    const world = await fullDisk(RULES, 600);
+    if (!isBucketFull) Reflect.deleteProperty(world.bucket, "put");
+    await world.until(second);
+    await world[end]("a");
+    await world.start("a");
+    await world.until(900);
+    assert.deepEqual(changes(world, "SenderSilent"), ["firing from 270", "resolved from 270"]);
+    assert.deepEqual(changes(world, "TargetDown"), ["firing from 310"]);
+    // The next owner finds nothing left to settle.
+    const count = world.sent.length;
+    world.scripts.set("up == 0", () => []);
+    await world.until(1900);
+    world.kill("a");
+    world.sent.length = count;
+    await world.start("a");
+    await world.until(2000);
+    assert.ok(world.sent.slice(count).every(({ labels }) => labels[0]?.value === "Watchdog"));
+  });
+}
+
 test("an alert that started on a full disk goes on if it was true", async () => {
   const world = await fullDisk(RULES, 400, true);
   await world.until(700);

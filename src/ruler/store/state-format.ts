@@ -30,6 +30,8 @@ export interface AlertState {
     /** Set only if the rule's last result is older than the group's. It is 0 if the rule has had no result. */
     readonly evaluatedAtMs?: number | undefined;
   }[];
+  /** These alerts were sent while writes failed. They began as a copy of the group's own at `fromMs`. */
+  readonly provisional?: (AlertState & { readonly fromMs: number }) | undefined;
 }
 
 /** How far a group has come, and with which settings. */
@@ -71,6 +73,7 @@ const storedAlert = z.object({
 const outline = z.object({
   version: z.literal(1),
   evaluatedAtMs: time,
+  provisional: z.tuple([time, time]).optional(),
   rules: z.array(
     z.object({
       name: z.string(),
@@ -78,6 +81,7 @@ const outline = z.object({
       expr: z.string().optional(),
       evaluatedAtMs: time.optional(),
       alerts: z.array(z.int()),
+      isProvisional: z.boolean().optional(),
     }),
   ),
 });
@@ -130,7 +134,11 @@ const progress = z.object({
 });
 
 export function* encodeAlertState(state: AlertState): Work<Uint8Array> {
-  return Buffer.concat(yield* jsonParts({ version: 1, ...state }, ["rules", "alerts"]));
+  const { evaluatedAtMs, rules, provisional: sent } = state;
+  const copies = sent?.rules.map((rule) => ({ ...rule, isProvisional: true })) ?? [];
+  const provisional = sent && [sent.fromMs, sent.evaluatedAtMs];
+  const json = { version: 1, evaluatedAtMs, provisional, rules: rules.concat(copies) };
+  return Buffer.concat(yield* jsonParts(json, ["rules", "alerts"]));
 }
 
 /** The decoders throw an Error on anything else than this version's JSON. */
@@ -151,14 +159,21 @@ export function* decodeAlertState(bytes: Uint8Array): Work<AlertState> {
     alert.labels = alert.labels.map(shared);
     alerts.set(items.push(undefined) - 1, alert);
   });
-  const { evaluatedAtMs, rules } = outline.parse(rest);
+  const { evaluatedAtMs, provisional, rules } = outline.parse(rest);
+  const rulesOf = (areProvisional: boolean): AlertState["rules"] =>
+    rules
+      .filter(({ isProvisional = false }) => isProvisional === areProvisional)
+      .map((rule) => ({
+        ...rule,
+        labels: rule.labels.map((at) => label.parse(items[at])),
+        alerts: rule.alerts.map((at) => alerts.get(at) ?? storedAlert.parse(items[at])),
+      }));
   return {
     evaluatedAtMs,
-    rules: rules.map((rule) => ({
-      ...rule,
-      labels: rule.labels.map((at) => label.parse(items[at])),
-      alerts: rule.alerts.map((at) => alerts.get(at) ?? storedAlert.parse(items[at])),
-    })),
+    rules: rulesOf(false),
+    ...(provisional && {
+      provisional: { fromMs: provisional[0], evaluatedAtMs: provisional[1], rules: rulesOf(true) },
+    }),
   };
 }
 
