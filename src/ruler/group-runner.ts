@@ -16,6 +16,7 @@ import { GroupEvaluator } from "./eval/group-evaluator.ts";
 import type { RuleIo } from "./eval/rule-io.ts";
 import { GroupReport } from "./group-report.ts";
 import { type Found, GroupState, movedCursorMs } from "./group-state.ts";
+import type { History } from "./history.ts";
 import type { Inputs } from "./inputs.ts";
 import type { GroupCounts, TenantMetrics } from "./metrics.ts";
 import {
@@ -41,19 +42,9 @@ import { Sleeper } from "./sleeper.ts";
 import type { TemplateLinks } from "./source-link.ts";
 import type { StaleSeries } from "./stale-series.ts";
 import type { Progress } from "./store/state-format.ts";
-import type { StateStore } from "./store/state-store.ts";
+import { FLUSH_MS, type StateStore } from "./store/state-store.ts";
 
 export interface RunnerOptions extends CatchUpOptions, OutboxOptions, TemplateLinks {}
-
-/** Follows what a group has evaluated, and with which rules. */
-interface History {
-  /** The runner has its cursor. `storedMs` is the one from the bucket, and is undefined for a new group. */
-  onResume(plan: GroupPlan, cursorMs: number, storedMs: number | undefined): void;
-  /** The times from `fromMs` to `toMs` lack results. It is called before a later cursor is stored. */
-  onMissed(plan: GroupPlan, fromMs: number, toMs: number): void;
-  /** `plan` replaces `before`, which was in force up to `cursorMs`. */
-  onEdit(before: GroupPlan, plan: GroupPlan, cursorMs: number): void;
-}
 
 export interface RunnerDependencies {
   readonly history?: History;
@@ -200,14 +191,18 @@ export class GroupRunner {
   }
 
   async #run(progress: Promise<Progress | undefined>): Promise<void> {
-    const { clock, pauses, recentProgress } = this.#deps;
+    const { clock, pauses, recentProgress, history } = this.#deps;
     const { signal } = this.#stopped;
     const [startMs, ownedMs] = [clock.monotonicMs(), clock.nowMs()];
     const found = await this.#stored.read(progress, recentProgress, this.#sleeper, signal);
+    const { plan } = this.evaluator;
+    const cursor = found.progress?.get(plan.stored.id);
+    const writtenMs =
+      cursor && history && (await history.writtenBeforeTakeover(plan, cursor, signal));
     signal.throwIfAborted();
     this.counts.restoreMs = clock.monotonicMs() - startMs;
-    this.#resume(found, ownedMs);
-    const lateMs = clock.nowMs() - nextTimeMs(this.evaluator.plan, this.#takenAtMs);
+    this.#resume({ ...found, writtenMs }, ownedMs);
+    const lateMs = clock.nowMs() - nextTimeMs(plan, this.#takenAtMs);
     await Promise.all(this.#tenants.map((one) => learnOfPastOutage(one, lateMs, this.#deps)));
     while (!signal.aborted) {
       const vote = pauses.pendingVote;
@@ -220,7 +215,12 @@ export class GroupRunner {
     const { plan, rules } = this.evaluator;
     const storedMs = this.#stored.resume(found, ownedMs);
     this.#cursorMs = this.#takenAtMs = storedMs ?? ownedMs;
-    this.#deps.history?.onResume(plan, this.#cursorMs, storedMs);
+    this.#deps.history?.onResume(
+      plan,
+      this.#cursorMs,
+      storedMs,
+      found.progress?.get(plan.stored.id),
+    );
     this.#note({ kind: "resumed" });
     this.#announcer.update();
     // A catch-up may end the stored alerts, so they are repeated only if it takes a while.
@@ -253,7 +253,7 @@ export class GroupRunner {
       case "rewind":
         return this.#rewind(facts.nowMs);
       case "apply-edit":
-        return this.#applyEdit(facts.cursorMs, facts.nowMs);
+        return this.#applyEdit(await this.#writtenMs(facts.cursorMs), facts.nowMs);
       case "reload":
         return this.#reload(facts.cursorMs);
       case "idle":
@@ -308,6 +308,17 @@ export class GroupRunner {
       one.alertsAtMs = Math.min(one.alertsAtMs, nowMs);
     }
     this.#provisional.drop();
+  }
+
+  /** Returns the time up to which the present rules stay in force. The last owner may have come further than this runner. */
+  async #writtenMs(cursorMs: number): Promise<number> {
+    const { history } = this.#deps;
+    const [{ plan }, { signal }] = [this.evaluator, this.#stopped];
+    if (!history || cursorMs >= nextTimeMs(plan, this.#takenAtMs) + FLUSH_MS) return cursorMs;
+    const writtenMs = await history.writtenBeforeEdit(plan, this.#plan, this.#takenAtMs, signal);
+    signal.throwIfAborted();
+    if (writtenMs > cursorMs) history.onMissed(plan, cursorMs + 1, writtenMs);
+    return Math.max(cursorMs, writtenMs);
   }
 
   #applyEdit(cursorMs: number, nowMs: number): void {

@@ -20,6 +20,8 @@ import type { StateStore, StoredAlerts } from "./store/state-store.ts";
 export interface Found {
   readonly progress: Progress | undefined;
   readonly alerts: StoredAlerts | undefined;
+  /** The last owner has recorded up to this time with rules that have been edited since. */
+  readonly writtenMs?: number | undefined;
 }
 
 type Group = Pick<GroupEvaluator, "plan" | "rules" | "recount">;
@@ -106,7 +108,7 @@ export class GroupState {
   }
 
   /** Takes the group over at `ownedMs`. Returns its cursor, or undefined if the group has not run before. */
-  resume({ progress, alerts }: Found, ownedMs: number): number | undefined {
+  resume({ progress, alerts, writtenMs = 0 }: Found, ownedMs: number): number | undefined {
     const { plan, rules } = this.#group;
     const nowMs = this.#clock.nowMs();
     const cursor = progress?.get(plan.stored.id);
@@ -147,10 +149,12 @@ export class GroupState {
     this.#provisional.restore(isUnsettled && !isReplaced ? state?.provisional : undefined);
     this.#alertsMs = stateMs;
     const isKnown = alerts !== undefined && alerts.exists === (state !== undefined);
-    const isWhole = (state?.provisional === undefined) === (this.#provisional.unsettled === undefined);
+    const isWhole =
+      (state?.provisional === undefined) === (this.#provisional.unsettled === undefined);
     this.#version = isKnown && isWhole ? this.#currentVersion : undefined;
     this.#retryAtMs = undefined;
-    return doneMs && movedCursorMs({ ...cursor, timeMs: doneMs, offsetMs }, plan, nowMs);
+    const timeMs = writtenMs > (cursor?.timeMs ?? Infinity) && !isReplaced ? writtenMs : doneMs;
+    return timeMs && movedCursorMs({ ...cursor, timeMs, offsetMs }, plan, nowMs);
   }
 
   /** Takes the stored alerts if another ruler has evaluated them beyond `cursorMs`. Returns whether it has. */

@@ -21,6 +21,8 @@ export interface PlannedRule {
 export class Assignment {
   readonly ids: readonly string[];
   readonly ownerOf: (groupId: string) => string | undefined;
+  /** The ruler has known these groups since this time. */
+  readonly sinceMs: number;
   readonly #plans: () => readonly GroupPlan[];
   #writers: Map<string, PlannedRule[]> | undefined;
 
@@ -28,7 +30,9 @@ export class Assignment {
     ids: readonly string[],
     ownerOf: Assignment["ownerOf"],
     plans: () => readonly GroupPlan[],
+    sinceMs: number,
   ) {
+    this.sinceMs = sinceMs;
     this.ids = ids;
     this.ownerOf = ownerOf;
     this.#plans = plans;

@@ -117,6 +117,8 @@ export class Ruler implements RulerClient {
         ...deps,
         ...deps.corrections,
         writersOf: (tenant, name) => this.writersOf(tenant, name),
+        idsOf: (tenant) => assignmentOf(tenant)?.ids ?? [],
+        rulesSinceMs: (tenant) => assignmentOf(tenant)?.sinceMs ?? 0,
         doneMs: (tenant, id) => {
           const runner = this.#runners.get(tenant)?.get(id);
           const owedMs = runner?.progress()?.owedMs;
@@ -366,7 +368,7 @@ export class Ruler implements RulerClient {
 
   /** Starts, updates and stops runners: of one tenant, or of all. */
   #assign(only: string | undefined): void {
-    const { limits, state, liveRulers } = this.#deps;
+    const { limits, state, liveRulers, clock } = this.#deps;
     this.#runnerDeps.pauses.check();
     const rulers = liveRulers();
     const ring = JSON.stringify(rulers);
@@ -386,7 +388,8 @@ export class Ruler implements RulerClient {
         if (!groups.has(id)) state.removeProgress(id);
       }
       const ids = [...groups.keys()];
-      if (ids.length > 0) this.#assignments.set(tenant, new Assignment(ids, ownerOf, plans));
+      if (ids.length > 0)
+        this.#assignments.set(tenant, new Assignment(ids, ownerOf, plans, clock.nowMs()));
       else this.#assignments.delete(tenant);
       const before = this.#runners.get(tenant) ?? new Map<string, GroupRunner>();
       const runners = new Map<string, GroupRunner>();

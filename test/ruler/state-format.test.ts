@@ -31,6 +31,15 @@ test("state is read and written as in the fixtures", () => {
   assert.equal(decodeProgress(fixture("progress-v1-gaps.txt")).get(ID)?.limit, 100);
 });
 
+test("provisional alerts and the ledger of a removed group are read and written as in the fixtures", () => {
+  const state = finish(decodeAlertState(fixture("provisional-v1.txt")));
+  assert.deepEqual(state.rules, [{ name: "A", labels: [], alerts: [] }]);
+  assert.equal(state.provisional?.rules[0]?.alerts[0]?.firedAtMs, 1_700_000_660_000);
+  assert.deepEqual(finish(encodeAlertState(state)), fixture("provisional-v1.txt"));
+  const removed = fixture("removed-v1.txt");
+  assert.deepEqual(encodeProgress(decodeProgress(removed)), removed);
+});
+
 /** The fixtures' cursor is at second 110, and their alerts are of second 100. A ruler starts at 135. */
 async function upgraded(rule: object, progress: string, alerts?: string): Promise<World> {
   const world = new World();

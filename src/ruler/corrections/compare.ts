@@ -110,7 +110,12 @@ export async function compare(subject: Subject, context: CompareContext): Promis
 export async function readStored(
   { plan, rule }: PlannedRule,
   times: Span,
-  { stored, clock, signal, reserve }: CompareContext,
+  {
+    stored,
+    clock,
+    signal,
+    reserve,
+  }: Pick<CompareContext, "stored" | "clock" | "signal" | "reserve">,
 ): Promise<Map<string, StoredSeries>> {
   const matchers = [{ name: METRIC_NAME, value: rule.name }, ...rule.labels].map(
     (label): Matcher => ({ type: "=", ...label }),

@@ -6,18 +6,22 @@ import { join } from "node:path";
 import type { Clock } from "../../base/clock.ts";
 import { ProcessMemory } from "../../base/process-memory.ts";
 import { QueryGate } from "../../base/query-gate.ts";
+import { Serial } from "../../base/serial.ts";
 import { readDeletionHistory } from "../../blocks/deletions/deletions-store.ts";
 import type { KnownDeletions } from "../../blocks/deletions/known-deletions.ts";
 import { hashText } from "../../ring/hash-text.ts";
 import type { GroupPlan } from "../plan.ts";
 import { Sleeper } from "../sleeper.ts";
+import type { Cursor } from "../store/state-format.ts";
 import type { StateStore } from "../store/state-store.ts";
 import { correctWindow, nextWindow, type WindowDependencies } from "./correct-window.ts";
+import { inheritLedgers } from "./heirs.ts";
 import type { Item } from "./ledger.ts";
 import { CORRECTION_SOURCE, type RuleBlockDependencies, storeBlock } from "./rule-blocks.ts";
-import { RuleTexts, recordingRules } from "./rule-texts.ts";
+import { RuleTexts, recordingRules, textId } from "./rule-texts.ts";
 import type { RuleCorrections } from "./steps.ts";
 import { Poll, type WatchDependencies, WatchedGroup } from "./watched-group.ts";
+import { lastWrittenMs } from "./written-steps.ts";
 
 /** These come from the process. */
 export interface CorrectionDependencies
@@ -35,10 +39,13 @@ export interface CorrectionDependencies
 export interface CorrectorDependencies
   extends CorrectionDependencies,
     Pick<WindowDependencies, "io" | "limits" | "metrics" | "writersOf">,
+    Pick<WatchDependencies, "rulesSinceMs">,
     Pick<RuleBlockDependencies, "logger"> {
   readonly clock: Clock;
   readonly state: StateStore;
   readonly memory?: ProcessMemory | undefined;
+  /** Returns the IDs of the tenant's groups, whichever ruler has them. */
+  readonly idsOf: (tenant: string) => readonly string[];
   /** Returns the sample time up to which the group has been evaluated, or undefined if it does not run here. */
   readonly doneMs: (tenant: string, id: string) => number | undefined;
 }
@@ -47,6 +54,8 @@ interface Tenant {
   /** The keys are group IDs. */
   readonly groups: Map<string, WatchedGroup>;
   readonly stopped: AbortController;
+  /** It has last looked for the ledgers of removed groups at this time. */
+  inheritedMs: number;
 }
 
 const ROUND_MS = 60_000;
@@ -69,6 +78,9 @@ export class Corrector {
   });
   /** Each place has one folder, so a crash leaves nothing to pile up. */
   readonly #folders = Array.from({ length: PLACES }, (_, place) => `correction-${place}`);
+  /** These groups wait to store a new text. They take turns, or thousands of them would hold up the alerts' calls. */
+  readonly #unstored = new Set<WatchedGroup>();
+  readonly #stores = new Serial();
   #isStopped = false;
 
   constructor(deps: CorrectorDependencies) {
@@ -76,11 +88,39 @@ export class Corrector {
     this.#deps = { ...deps, memory, texts: new RuleTexts(deps.bucket) };
   }
 
+  /** If the group was edited since the cursor was stored, returns the last time that has results of the former text. */
+  async writtenBeforeTakeover(
+    plan: GroupPlan,
+    cursor: Cursor,
+    signal: AbortSignal,
+  ): Promise<number> {
+    const { state, texts } = this.#deps;
+    const id = cursor.corrections?.versions.at(-1)?.id;
+    if (id === undefined || id === textId({ plan })) return cursor.timeMs;
+    const text = await state.attempt("read a former text of a group", signal, (limited) =>
+      texts.read(plan, id, limited),
+    );
+    return text ? await lastWrittenMs(text.plan, cursor.timeMs, signal, this.#deps) : cursor.timeMs;
+  }
+
+  /** Returns the last time that has results of `before`, for an edit that comes before a new owner has passed the last one. */
+  async writtenBeforeEdit(
+    before: GroupPlan,
+    plan: GroupPlan,
+    takenAtMs: number,
+    signal: AbortSignal,
+  ): Promise<number> {
+    if (textId({ plan: before }) === textId({ plan })) return takenAtMs;
+    return await lastWrittenMs(before, takenAtMs, signal, this.#deps);
+  }
+
   /** The runner has its cursor. `storedMs` is the one from the bucket, and is undefined for a new group. */
-  onResume(plan: GroupPlan, cursorMs: number, storedMs: number | undefined): void {
+  onResume(plan: GroupPlan, cursorMs: number, storedMs: number | undefined, cursor?: Cursor): void {
+    // A group that no longer records may still have former texts.
+    const hasPast = cursor?.corrections?.versions.some(({ id }) => id !== textId({ plan }));
     const known = this.#groupOf(plan);
     if (known !== undefined) known.onOvertaken(cursorMs);
-    else if (recordingRules(plan).length > 0)
+    else if (recordingRules(plan).length > 0 || hasPast === true)
       this.#add(new WatchedGroup(plan, cursorMs, storedMs, this.#deps));
   }
 
@@ -95,6 +135,7 @@ export class Corrector {
     if (group === undefined) return this.onResume(plan, cursorMs, undefined);
     group.ledger.onEdit(before, plan, cursorMs);
     group.save();
+    this.#storeTexts(group);
   }
 
   /** The group has stopped running here. */
@@ -128,13 +169,24 @@ export class Corrector {
     if (this.#isStopped) return group.close();
     const { tenant: name, id } = group.ledger.current.plan.stored;
     const tenant = this.#tenants.getOrInsertComputed(name, () => {
-      const added: Tenant = { groups: new Map(), stopped: new AbortController() };
+      const added: Tenant = { groups: new Map(), stopped: new AbortController(), inheritedMs: 0 };
       const running = this.#run(name, added).finally(() => this.#running.delete(running));
       this.#running.add(running);
       return added;
     });
     tenant.groups.set(id, group);
     void group.load();
+    this.#storeTexts(group);
+  }
+
+  /** It does not wait for a round, because a next owner or an heir may need the text before that. */
+  #storeTexts(group: WatchedGroup): void {
+    if (this.#unstored.has(group)) return;
+    this.#unstored.add(group);
+    void this.#stores.run(() => {
+      this.#unstored.delete(group);
+      return group.maintain();
+    });
   }
 
   async #run(name: string, tenant: Tenant): Promise<void> {
@@ -147,12 +199,22 @@ export class Corrector {
       if (signal.aborted) return;
       nextMs = clock.monotonicMs() + ROUND_MS;
       try {
+        await this.#inherit(name, tenant);
         await this.#round(tenant, nextMs, sleeper);
       } catch (err) {
         if (!signal.aborted)
           logger.warn({ user: name, err }, "cannot correct recorded series; retrying");
       }
     }
+  }
+
+  /** After a change of the rules it looks more than once, because an heir may not run yet. */
+  async #inherit(name: string, tenant: Tenant): Promise<void> {
+    const { clock, idsOf, rulesSinceMs } = this.#deps;
+    const nowMs = clock.nowMs();
+    if (tenant.inheritedMs > rulesSinceMs(name) + ROUND_MS) return;
+    if (await inheritLedgers(tenant.groups, idsOf(name), tenant.stopped.signal, this.#deps))
+      tenant.inheritedMs = nowMs;
   }
 
   async #round(

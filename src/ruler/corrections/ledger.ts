@@ -79,6 +79,8 @@ export class Ledger {
   /** The versions that edits have ended are in the order of time. Those of backfills follow, in the order of their runs. */
   former: Version[] = [];
   backfills: Version[] = [];
+  /** These are versions of removed groups whose rules this one continues. They have steps of their own. */
+  inherited: Version[] = [];
   readonly #evaluation: Evaluation;
   /** The keys are rule names. */
   readonly #notes = new Map<string, Note>();
@@ -98,11 +100,33 @@ export class Ledger {
   }
 
   get versions(): Version[] {
-    return [...this.backfills, ...this.former, this.current];
+    return [...this.backfills, ...this.inherited, ...this.former, this.current];
   }
 
   get items(): Item[] {
     return this.versions.flatMap(({ items }) => items);
+  }
+
+  has({ id, fromMs }: { readonly id: string; readonly fromMs: number }): boolean {
+    return this.versions.some((one) => one.id === id && one.span[0] === fromMs);
+  }
+
+  /** Takes over the ledger of a removed group, whose last version has been closed. */
+  inherit(old: Ledger): void {
+    for (const version of old.versions) {
+      if (version.items.length === 0 && version !== old.current) continue;
+      if (this.has({ id: version.id, fromMs: version.span[0] })) continue;
+      version.isStored = false;
+      if (version.backfilled === undefined) this.inherited.push(version);
+      else this.addBackfill(version);
+    }
+    this.inherited.sort((left, right) => left.endedMs - right.endedMs);
+    for (const [rule, note] of old.#notes) this.#notes.getOrInsert(rule, note);
+    this.checkedMs = Math.min(this.checkedMs, old.checkedMs);
+    this.blocksMs = Math.min(this.blocksMs, old.blocksMs);
+    this.firstMs = Math.min(this.firstMs, old.firstMs);
+    const [own = old.blind, other = own] = [this.blind, old.blind];
+    this.blind = own && other && [Math.min(own[0], other[0]), Math.max(own[1], other[1])];
   }
 
   onEdit(before: GroupPlan, plan: GroupPlan, cursorMs: number): void {
@@ -150,7 +174,8 @@ export class Ledger {
 
   /** Notes those of these times at which a rule of this name may have run with a text that is gone. */
   noteUnknown({ rule }: Item, times: Span, nowMs: number): void {
-    const knownMs = (this.former[0] ?? this.current).span[0];
+    const ownMs = (this.former[0] ?? this.current).span[0];
+    const knownMs = this.inherited.reduce((least, { span }) => Math.min(least, span[0]), ownMs);
     const { plan } = this.current;
     let spans = within(plan, [times], [this.firstMs, knownMs - 1]);
     for (const { backfilled } of this.backfills)
@@ -219,7 +244,7 @@ export class Ledger {
     for (const [rule, { atMs }] of this.#notes)
       if (atMs < nowMs - NOTE_KEPT_MS) this.#notes.delete(rule);
     const dropped: Version[] = [];
-    for (const list of [this.former, this.backfills]) {
+    for (const list of [this.inherited, this.former, this.backfills]) {
       const isOver = (): boolean =>
         list[0]!.endedMs < nowMs - TEXT_KEPT_MS || list.length > VERSIONS_MAX || !hasRoom();
       while (list.length > 0 && isOver()) dropped.push(list.shift()!);
@@ -236,13 +261,14 @@ export class Ledger {
     for (const note of stored.notes ?? []) this.#notes.set(note.rule, note);
     const own = this.former[0] ?? this.current;
     let former: Version[] = [];
-    for (const { id, fromMs, toMs, endedMs, isStored, dirty = {}, isSure } of stored.versions) {
+    for (const one of stored.versions) {
+      const { id, fromMs, toMs, endedMs, isStored, isInherited, dirty = {}, isSure } = one;
       const text = texts.get(id);
       const isOwn = toMs === undefined && id === own.id;
       const version = isOwn ? own : text && new Version(text, [fromMs, toMs ?? Infinity]);
       if (version === undefined) {
         // What is known must have no gap.
-        if (!isBackfillId(id)) former = [];
+        if (!isBackfillId(id) && !isInherited) former = [];
         for (const span of isSure ? Object.values(dirty).flat() : [])
           for (const { rule } of own.items) this.#note(rule.name, span, TEXT_GONE, nowMs);
         continue;
@@ -255,20 +281,23 @@ export class Ledger {
       }
       if (isOwn) continue;
       if (toMs === undefined) this.close(version, own.span[0] - 1, nowMs);
-      (version.backfilled === undefined ? former : this.backfills).push(version);
+      if (isInherited) this.inherited.push(version);
+      else (version.backfilled === undefined ? former : this.backfills).push(version);
     }
     this.former = former.concat(this.former);
   }
 
   stored(savedMs: number): StoredCorrections {
     const { checkedMs, blocksMs, firstMs, blind } = this;
-    const versions = this.versions.map(({ id, span, endedMs, isStored, items }) => {
+    const versions = this.versions.map((version) => {
+      const { id, span, endedMs, isStored, items } = version;
       const dirty = [...items.entries()].filter(([, item]) => item.dirty.length > 0);
       return {
         id,
         fromMs: span[0],
         ...(span[1] < Infinity && { toMs: span[1], endedMs }),
         ...(isStored && { isStored }),
+        ...(this.inherited.includes(version) && { isInherited: true }),
         ...(dirty.length > 0 && {
           dirty: Object.fromEntries(dirty.map(([at, item]) => [at, item.dirty])),
           isSure: items.some(({ sureMs }) => sureMs < Infinity),

@@ -2,6 +2,7 @@
 
 import { nameTest } from "../../storage/name-filter.ts";
 import { mayRead } from "../eval/rule-inputs.ts";
+import { isSameRule } from "../eval/rule-state.ts";
 import type { PlannedRule } from "../inputs.ts";
 import { type GroupPlan, tenantsReadBy } from "../plan.ts";
 import type { Touch } from "./late-input.ts";
@@ -13,6 +14,8 @@ export interface MarkContext {
   readonly evaluation: Evaluation;
   /** Returns the tenant's rules that write this metric name, or all of them. */
   readonly writersOf: (tenant: string, name: string | undefined) => readonly PlannedRule[];
+  /** Returns the time since which the tenant's rules have been those of `writersOf`. */
+  readonly rulesSinceMs: (tenant: string) => number;
   readonly nowMs: number;
 }
 
@@ -92,13 +95,16 @@ function markFollowers(
   };
   for (const touch of touches)
     if (touch.isBackfill && read.name !== undefined) mark(touch, touch.times);
+  const sinceMs = context.rulesSinceMs(tenant);
   for (const writer of touches.length === 0 ? [] : writers) {
     const isOwn = writer.plan.stored.id === plan.stored.id;
     if (isOwn && readsBack(plan, item.rule, context.evaluation)) continue;
     for (const touch of touches) {
+      // Before a change of the rules, another group may have had this one, with other steps.
+      const isCurrent = touch.times[0] >= sinceMs;
       // The ledger follows the group's own results, unless they are in the future or in a block that was not readable yet.
-      if (isOwn && read.aheadMs <= 0 && touch.lateMs < Infinity) continue;
-      const isPunctual = !isUnpunctual(writer.plan, touch);
+      if (isOwn && isCurrent && read.aheadMs <= 0 && touch.lateMs < Infinity) continue;
+      const isPunctual = isCurrent && !isUnpunctual(writer.plan, touch);
       mark(touch, isPunctual ? stepsIn(writer.plan, touch.times) : touch.times, writer);
     }
   }
@@ -119,12 +125,12 @@ function isUnpunctual({ offsetMs, intervalMs }: GroupPlan, { lateMs }: Touch): b
   return lateMs > offsetMs + Math.max(UNPUNCTUAL_MS, 2 * intervalMs);
 }
 
-/** Tells whether the writer reads the item's results, through any rules. Groups that read each other would correct each other for ever. */
+/** Tells whether the writer reads the item's results, through any rules. Rules that read each other would correct each other for ever. */
 function feedsBack(item: Item, read: Read, writer: PlannedRule, context: MarkContext): boolean {
   const { id } = item.version.plan.stored;
   const found = new Set([writer]);
   for (const { plan, rule } of found) {
-    if (plan.stored.id === id && rule.name === item.rule.name) return true;
+    if (plan.stored.id === id && isSameRule(rule, item.rule)) return true;
     if (found.size > CYCLE_RULES_MAX) return false;
     for (const { name, matchers } of readsOf(plan, rule, context.evaluation)) {
       // A selector without a name may read every rule, so such a cycle is cut at that selector.

@@ -24,7 +24,7 @@ import { type MarkContext, markOverwritten, markTouched } from "./mark-touched.t
 import { type ListedText, type RuleText, type RuleTexts, textKey } from "./rule-texts.ts";
 import type { Span } from "./steps.ts";
 
-export interface WatchDependencies extends Pick<MarkContext, "evaluation" | "writersOf"> {
+export interface WatchDependencies extends Omit<MarkContext, "nowMs"> {
   readonly clock: Clock;
   readonly memory: ProcessMemory;
   readonly state: Pick<StateStore, "recentProgress" | "setCorrections" | "attempt" | "removeText">;
@@ -154,6 +154,15 @@ export class WatchedGroup {
     this.onMissed([this.#doneMs + 1, cursorMs - this.ledger.current.plan.offsetMs], false);
   }
 
+  /** Takes over a removed group's ledger. Returns false if its own is not loaded yet. */
+  inherit(old: Ledger): boolean {
+    if (!this.#isLoaded || this.signal.aborted) return false;
+    this.ledger.inherit(old);
+    this.#isInherited = true;
+    this.#ulids.clear();
+    return true;
+  }
+
   save(): void {
     if (!this.#isLoaded || this.signal.aborted) return;
     const { state, clock } = this.#deps;
@@ -208,7 +217,7 @@ export class WatchedGroup {
     const { plan } = ledger.current;
     this.#doneMs = doneMs(plan.stored.tenant, plan.stored.id) ?? this.#doneMs;
     const hasRoom = (): boolean => {
-      const others = [...ledger.former, ...ledger.backfills];
+      const others = ledger.versions.filter((one) => one !== ledger.current);
       const bytes = others.reduce((sum, one) => sum + groupBytes(one.plan.stored.group), 0);
       return this.#claim.tryAdd(bytes - this.#claim.bytes);
     };

@@ -75,6 +75,11 @@ function ruleKey({ kind, name, labels }: Pick<Rule, "kind" | "name" | "labels">)
   return `${kind}:${name.length}:${name}:${labelsKey(labels)}`;
 }
 
+/** Tells whether two rules have the same kind, name and labels, so that one continues the other. */
+export function isSameRule(left: Rule, right: Rule): boolean {
+  return ruleKey(left) === ruleKey(right);
+}
+
 /** State that was stored without its expression has none. */
 type Identity = Pick<Rule, "kind" | "name" | "labels"> & { readonly expr?: string | undefined };
 

@@ -95,6 +95,8 @@ const corrections = z.object({
   checkedMs: z.number(),
   blocksMs: z.number(),
   firstMs: z.number(),
+  /** The group was removed at this time. */
+  removedMs: z.number().optional(),
   blind: z.tuple([z.number(), z.number()]).readonly().optional(),
   versions: z.array(
     z.object({
@@ -103,6 +105,7 @@ const corrections = z.object({
       toMs: z.number().optional(),
       endedMs: z.number().optional(),
       isStored: z.boolean().optional(),
+      isInherited: z.boolean().optional(),
       /** The keys are positions among the version's recording rules. */
       dirty: z.record(z.string(), z.array(span).readonly()).optional(),
       isSure: z.boolean().optional(),

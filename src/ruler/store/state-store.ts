@@ -54,7 +54,8 @@ const READ_TIMEOUT_MS = 30_000;
 /** A short timeout, because notifications wait for the write. */
 const WRITE_TIMEOUT_MS = 5_000;
 const CONCURRENCY = 32;
-const FLUSH_MS = 10_000;
+/** A cursor is stored within this time. */
+export const FLUSH_MS = 10_000;
 /** Groups that ask within this time share one read of the progress. */
 const SHARED_READ_MS = 4_000;
 /** A new group's cursor is stored sooner, since a next owner would otherwise take the group for new again. */
@@ -64,12 +65,18 @@ const STALLED_FLUSH_MS = 5 * 60_000;
 /** Running groups rewrite their state, so an object this old belongs to none. */
 const ORPHAN_AGE_MS = 14 * 86_400_000;
 const LOG_PERIOD_MS = 60_000;
+/** A removed group's ledger stays under its ID and this suffix, for a group that continues its rules. */
+const REMOVED = "-removed";
+const REMOVED_MAX = 20_000;
+/** After a start, old ledgers stay this long, since their groups may have been renamed during the downtime. */
+const STARTING_MS = 10 * 60_000;
 
 export class StateStore {
   readonly #deps: StateStoreDependencies;
   readonly #memory: ProcessMemory;
   readonly #ownKey: string;
   readonly #keptMs: number;
+  readonly #startedMs: number;
   /** A group waits for one call at a time, so the number of groups bounds the queue. */
   readonly #gate = new QueryGate({
     concurrentMax: CONCURRENCY,
@@ -99,6 +106,7 @@ export class StateStore {
     this.#memory = deps.memory ?? new ProcessMemory();
     this.#ownKey = `${PROGRESS}${encodeURIComponent(rulerId)}.json`;
     this.#keptMs = keptMs;
+    this.#startedMs = deps.clock.monotonicMs();
   }
 
   /** Reads a group's alerts. Resolves to undefined if the bucket fails. */
@@ -196,7 +204,11 @@ export class StateStore {
     const latest = new Map<string, Cursor>();
     const add = (id: string, cursor: Cursor): void => {
       const { timeMs } = cursor;
-      if (timeMs > clock.nowMs() + CLOCK_AHEAD_MS_MAX || this.#isOfRemoved(id, timeMs)) return;
+      if (timeMs > clock.nowMs() + CLOCK_AHEAD_MS_MAX) return;
+      if (this.#isOfRemoved(id, timeMs)) {
+        const left = removedAt(cursor, this.#removedMs.get(id)!);
+        return left && add(id + REMOVED, left);
+      }
       const known = latest.get(id) ?? cursor;
       const isNewer = (cursor.corrections?.savedMs ?? 0) > (known.corrections?.savedMs ?? 0);
       const { corrections } = isNewer ? cursor : known;
@@ -278,7 +290,7 @@ export class StateStore {
     this.#flushWithin(FIRST_FLUSH_MS);
   }
 
-  /** Forgets a deleted group's cursor, so that a new group of that name starts afresh. */
+  /** Forgets a deleted group's cursor, so that a new group of that name starts afresh. Its ledger is set aside. */
   removeProgress(id: string): void {
     const nowMs = this.#deps.clock.nowMs();
     for (const [other, timeMs] of this.#removedMs) {
@@ -290,6 +302,8 @@ export class StateStore {
     this.#removedMs.delete(id);
     this.#removedMs.set(id, nowMs);
     this.#early.delete(id);
+    const left = removedAt(this.#progress.get(id), nowMs);
+    if (left && this.#removedMs.size <= REMOVED_MAX) this.#progress.set(id + REMOVED, left);
     if (this.#progress.delete(id)) this.#flushWithin(FLUSH_MS);
   }
 
@@ -333,7 +347,9 @@ export class StateStore {
         WRITE_TIMEOUT_MS,
         undefined,
         async (limited) => {
+          const isStarting = clock.monotonicMs() - this.#startedMs < STARTING_MS;
           for (const [id, { timeMs, corrections }] of this.#progress) {
+            if (isStarting && corrections !== undefined) continue;
             if (Math.max(timeMs, corrections?.savedMs ?? 0) < clock.nowMs() - this.#keptMs)
               this.#progress.delete(id);
           }
@@ -359,11 +375,12 @@ export class StateStore {
     await this.#removeWhere(ALERTS, isOrphan, signal);
     // A running group deletes its own former texts, but it may never have heard of a backfill's.
     const ownerOf = (name: string): string => (/\.\w+$/.test(name) ? nameIdOf(name) : "");
-    await this.#removeWhere(
-      TEXTS,
-      (name, modifiedMs) => isOrphan(ownerOf(name), modifiedMs),
-      signal,
-    );
+    // While a removed group's ledger is there, an heir may need its texts.
+    const progress = await this.recentProgress(signal);
+    const kept = new Set(progress?.keys().map(nameIdOf));
+    const isUnused = (name: string, modifiedMs: number): boolean =>
+      !kept.has(ownerOf(name)) && isOrphan(ownerOf(name), modifiedMs);
+    if (progress !== undefined) await this.#removeWhere(TEXTS, isUnused, signal);
     const uselessMs = this.#deps.clock.nowMs() - 2 * this.#keptMs;
     await this.#removeWhere(PROGRESS, (_, modifiedMs) => modifiedMs < uselessMs, signal);
   }
@@ -413,4 +430,12 @@ export class StateStore {
       signal?.removeEventListener("abort", end);
     }
   }
+}
+
+/** The result counts as newer than a copy of the same ledger that another ruler has left. */
+function removedAt(cursor: Cursor | undefined, removedMs: number): Cursor | undefined {
+  const ledger = cursor?.corrections;
+  return (
+    ledger && { ...cursor, corrections: { ...ledger, savedMs: ledger.savedMs + 1, removedMs } }
+  );
 }

@@ -33,6 +33,7 @@ function arrive(ledger: Ledger, from: number, arrived: number): number[][] {
   markTouched(ledger, "t", [{ kind: "push", ...touch }], {
     evaluation,
     writersOf: () => [],
+    rulesSinceMs: () => 0,
     nowMs: at(arrived),
   });
   return ledger.items.flatMap(({ dirty }) => dirty.map((span) => span.map(secondOf)));

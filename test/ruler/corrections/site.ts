@@ -66,6 +66,8 @@ interface Series {
 export class Site {
   readonly clock: SimClock = new SimClock(START_MS);
   bucket: MemoryBucket = new MemoryBucket(this.clock);
+  /** The next start reads this as the file of `-config.file`. */
+  yaml = "";
   #disk = new MemoryFileSystem();
   readonly #flags: readonly string[];
   #process!: AppFixture & { readonly own: ProcessClock };
@@ -95,7 +97,7 @@ export class Site {
   async start(): Promise<void> {
     const listen = ["-server.http-listen-address=127.0.0.1", "-server.http-listen-port=0"];
     const argv = [...listen, "-auth.multitenancy-enabled", ...this.#flags];
-    const loaded = await loadConfig({ argv, readFile: async () => "", env: {} });
+    const loaded = await loadConfig({ argv, readFile: async () => this.yaml, env: {} });
     assert.ok("config" in loaded, JSON.stringify("errors" in loaded && loaded.errors));
     const own = new ProcessClock(this.clock, 0);
     const machine = {
@@ -143,7 +145,12 @@ export class Site {
     }
   }
 
-  async call(method: "GET" | "POST", url: string, payload?: string | Buffer, more: object = {}) {
+  async call(
+    method: "GET" | "POST" | "DELETE",
+    url: string,
+    payload?: string | Buffer,
+    more: object = {},
+  ) {
     const headers = { ...(url !== "/metrics" && tenantHeader(url, "t")), ...more };
     const request = { method, url, headers, ...(payload !== undefined && { payload }) };
     const { statusCode, body } = await this.#during(this.#process.server.app.inject(request));
