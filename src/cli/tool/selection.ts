@@ -4,7 +4,7 @@ import { errorMessage } from "../../base/errors.ts";
 import type { TimeRange } from "../../base/time-range.ts";
 import { parseTimeMs } from "../../http/time-parameter.ts";
 import type { Matcher } from "../../model/matchers.ts";
-import { parseSeriesSelector } from "../../promql/syntax/series-selector.ts";
+import { parseAnySelector } from "../../promql/syntax/series-selector.ts";
 import { CommandError } from "../command.ts";
 
 export const SELECTION_FLAGS = {
@@ -40,12 +40,13 @@ function timeOf(flag: string, text: string | undefined, nowMs: number): number |
   );
 }
 
-function matchersOf([selector, second]: readonly string[]): readonly Matcher[] {
+/** A tool reads all series by default, so a selector may also only exclude some. */
+export function matchersOf([selector, second]: readonly string[]): readonly Matcher[] {
   if (second !== undefined) {
     throw new CommandError("--match takes one selector: run the command once for each");
   }
   try {
-    return selector === undefined ? [] : parseSeriesSelector(selector);
+    return selector === undefined ? [] : parseAnySelector(selector, (why) => new Error(why));
   } catch (error) {
     throw new CommandError(`--match=${selector}: ${errorMessage(error)}`);
   }

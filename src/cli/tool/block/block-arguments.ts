@@ -1,7 +1,9 @@
+import type { Matcher } from "../../../model/matchers.ts";
+
 export interface BlockArguments {
   readonly target: string | undefined;
   readonly top: number;
-  readonly match: string | undefined;
+  readonly matchers: readonly Matcher[];
   readonly minTimeMs: number;
   readonly maxTimeMs: number;
 }

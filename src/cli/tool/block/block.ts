@@ -5,6 +5,7 @@ import type { Block } from "../../../tsdb/block/block.ts";
 import { META_FILE } from "../../../tsdb/block/block-files.ts";
 import { type LocalBlock, openLocalBlock } from "../../../tsdb/block/local-block.ts";
 import { CommandError, type CommandMachine, EXIT, type ExitCode } from "../../command.ts";
+import { matchersOf } from "../selection.ts";
 import { parseFlags, topOf, verbOf } from "../words.ts";
 import type { BlockArguments } from "./block-arguments.ts";
 import { dump } from "./dump.ts";
@@ -105,12 +106,10 @@ function parseBlockArguments(
   }
   if (target !== undefined && verb !== "rewrite")
     throw new CommandError(`${verb} reads one block: run it again for ${target}`);
-  if ((values.match?.length ?? 0) > 1)
-    throw new CommandError("--match takes one selector: run the command once for each");
   return {
     directory: directory.replace(/(?<=.)\/+$/, ""),
     target,
-    match: values.match?.[0],
+    matchers: matchersOf(values.match ?? []),
     top: topOf(values.top),
     minTimeMs: numberOf("min-time", values["min-time"] ?? "-Infinity"),
     maxTimeMs: numberOf("max-time", values["max-time"] ?? "Infinity"),

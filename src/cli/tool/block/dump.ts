@@ -3,8 +3,6 @@ import { OpError } from "../../../base/errors.ts";
 import { withoutOwnLabels } from "../../../blocks/own-labels.ts";
 import { formatLabelName } from "../../../model/labels.ts";
 import { quoteGo } from "../../../promql/syntax/go-text.ts";
-import { badData } from "../../../query/errors.ts";
-import { parseMatcherSets } from "../../../query/planning.ts";
 import { type EncodedSeriesSet, isSampleEncoding } from "../../../storage/encoded-series.ts";
 import { storedMatcherSets } from "../../../storage/external-matchers.ts";
 import { describeOpaqueChunk, findOpaqueChunk } from "../../../storage/opaque-chunks.ts";
@@ -48,7 +46,7 @@ export async function dump(
   if (skipped !== undefined)
     throw new OpError("unsupported-chunk-encoding", `the dump is incomplete: ${skipped}`);
   const isPart =
-    range.match !== undefined || range.minTimeMs > -Infinity || range.maxTimeMs < Infinity;
+    range.matchers.length > 0 || range.minTimeMs > -Infinity || range.maxTimeMs < Infinity;
   if (hasSamples || !isPart) return EXIT.ok;
   const { minTimeMs, maxTimeMs } = block.meta;
   err(`no sample matches; the block is from ${minTimeMs} to ${maxTimeMs} in Unix milliseconds`);
@@ -57,18 +55,11 @@ export async function dump(
 
 async function* setsOf(
   block: Block,
-  { match, minTimeMs, maxTimeMs }: BlockArguments,
+  { matchers, minTimeMs, maxTimeMs }: BlockArguments,
 ): AsyncGenerator<EncodedSeriesSet> {
-  if (match === undefined) {
+  if (matchers.length === 0) {
     for await (const { set } of block.scan()) yield set;
     return;
-  }
-  const refuse = (reason: string) => badData(reason);
-  let matchers: ReturnType<typeof parseMatcherSets>[number];
-  try {
-    [matchers = []] = parseMatcherSets([match], refuse);
-  } catch (error) {
-    throw new CommandError(`--match=${match}: ${(error as Error).message}`);
   }
   // The selector sees external labels, as in a query. Like promtool, the output leaves them out.
   const external = withoutOwnLabels(block.meta.thanos?.labels ?? {});

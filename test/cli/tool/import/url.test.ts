@@ -346,7 +346,7 @@ test("a replica's label is removed as from pushes, and a second replica is refus
     SOURCE,
     "--external-label=id=",
   );
-  const flags = ['--match={__replica__="a"}', "--external-label=old=", "--external-label=new=y"];
+  const flags = ['--match={__replica__!="b"}', "--external-label=old=", "--external-label=new=y"];
   assert.equal((await rig.run(SOURCE, ...flags)).code, 0);
   rig.series = [[{ __name__: "up", cluster: "eu", new: "y" }, since(3, 1)]];
   assert.deepEqual((await rig.stored()).series, rig.expected);
