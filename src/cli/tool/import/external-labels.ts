@@ -3,6 +3,7 @@ import { LineCounter, parseDocument, visit } from "yaml";
 import * as z from "zod";
 import { errorMessage } from "../../../base/errors.ts";
 import { yamlErrorText } from "../../../base/file-text.ts";
+import { isHiddenLabel } from "../../../model/hidden-labels.ts";
 import { CommandError, type CommandMachine } from "../../command.ts";
 import { readFlagFile } from "../words.ts";
 
@@ -23,11 +24,19 @@ const CONFIGURATION = z.object({
 /** As Go's os.Expand reads them. */
 const VARIABLE = /\$(?:\{([^}]*)\}|([*#$@!?\-0-9])|(\w+))/g;
 
+export interface LabelFlags {
+  readonly labels: ExternalLabels;
+  /** The flags give these an empty value. */
+  readonly removedLabels: ReadonlySet<string>;
+  /** The configuration file has these. */
+  readonly configuredLabels: ReadonlySet<string>;
+}
+
 export async function readExternalLabels(
   file: string | undefined,
   flags: readonly string[],
   machine: CommandMachine,
-): Promise<Map<string, string>> {
+): Promise<LabelFlags> {
   const labels = new Map<string, string>();
   for (const flag of flags) {
     const [, name, value] = /^([^=]+)=(.*)$/s.exec(flag) ?? [];
@@ -36,11 +45,14 @@ export async function readExternalLabels(
     }
     labels.set(name, value);
   }
+  const removedLabels = new Set(labels.keys().filter((name) => labels.get(name) === ""));
+  const configuredLabels = new Set<string>();
   if (file !== undefined) {
     const { global, remote_write: writes } = await readConfiguration(file, machine);
     const configured = Object.entries(global?.external_labels ?? {});
     if (configured.length === 0) machine.err(`warning: ${file} has no global.external_labels`);
     for (const [name, value] of configured) {
+      configuredLabels.add(name);
       if (!labels.has(name)) labels.set(name, expanded(name, value ?? "", machine));
     }
     if (writes?.some((write) => (write.write_relabel_configs?.length ?? 0) > 0)) {
@@ -49,7 +61,11 @@ export async function readExternalLabels(
       );
     }
   }
-  return new Map([...labels].filter(([, value]) => value !== ""));
+  const added = new Map([...labels].filter(([, value]) => value !== ""));
+  const hidden = added.keys().find(isHiddenLabel);
+  if (hidden !== undefined)
+    throw new CommandError(`the external label ${hidden} is reserved, and queries would hide it`);
+  return { labels: added, removedLabels, configuredLabels };
 }
 
 async function readConfiguration(

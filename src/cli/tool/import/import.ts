@@ -93,7 +93,7 @@ export async function importTool(
   const queryUrl = values["query-url"] === undefined ? undefined : urlOf(values["query-url"]);
   const http = await memberClient(values, machine);
   const flags = values["external-label"] ?? [];
-  const labels = await readExternalLabels(values["prometheus-config"], flags, machine);
+  const labelFlags = await readExternalLabels(values["prometheus-config"], flags, machine);
   // Not /tmp, which may be in memory.
   const workDirectory = values["work-dir"] ?? (env["TMPDIR"] || "/var/tmp");
   const sources: Source[] = [];
@@ -107,7 +107,7 @@ export async function importTool(
     const job = {
       sources,
       identity: [paths, tenant],
-      labels,
+      ...labelFlags,
       client,
       connectQueries: () => connectQueries(queryUrl, { url: client.url, tenant, http }, machine),
       scratch: { files, newPath, collectGarbage },
@@ -121,8 +121,7 @@ export async function importTool(
     const sourceTenant = tenantOf("--source-tenant", values["source-tenant"]);
     const source = await openUrlSource(sourceUrl, sourceTenant, values, machine);
     const identity = [sourceUrl, sourceTenant, source.matchers, tenant];
-    const removedLabels = new Set(flags.flatMap((flag) => /^([^=]+)=$/.exec(flag)?.[1] ?? []));
-    return await UrlImporter.run({ ...job, identity, source, removedLabels }, machine);
+    return await UrlImporter.run({ ...job, identity, source }, machine);
   } catch (error) {
     if (!(error instanceof Refusal)) throw explained(error, workDirectory);
     machine.err(error.message);

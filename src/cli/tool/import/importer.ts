@@ -4,7 +4,7 @@ import { minOf } from "../../../base/arrays.ts";
 import { OpError } from "../../../base/errors.ts";
 import type { TimeRange } from "../../../base/time-range.ts";
 import { secondText } from "../../../base/time-text.ts";
-import { withoutOwnLabels } from "../../../blocks/own-labels.ts";
+import { externalLabels } from "../../../blocks/own-labels.ts";
 import { formatNumberOf } from "../../../ui/format.ts";
 import { CommandError, type CommandMachine, type ExitCode } from "../../command.ts";
 import { harmless, tableLines } from "../table.ts";
@@ -19,7 +19,7 @@ import {
 } from "./block-series.ts";
 import { connect } from "./destination.ts";
 import { dryUploads } from "./dry-uploads.ts";
-import type { ExternalLabels } from "./external-labels.ts";
+import type { ExternalLabels, LabelFlags } from "./external-labels.ts";
 import { OverlappingBlocks, overlappingRuns } from "./overlapping-blocks.ts";
 import { Progress } from "./progress.ts";
 import type { QueryClient } from "./query-client.ts";
@@ -49,11 +49,10 @@ const COLUMNS = [
 
 type Send = Sender["send"];
 
-export interface ImportJob {
+export interface ImportJob extends LabelFlags {
   readonly sources: readonly Source[];
   /** Tells this import from others, whose progress it must not resume. */
   readonly identity: unknown;
-  readonly labels: ExternalLabels;
   readonly client: UploadClient;
   /** Called once the client has found its URL. */
   readonly connectQueries: () => Promise<QueryClient>;
@@ -79,6 +78,7 @@ export class Importer {
   readonly #limits: TenantLimits | undefined;
 
   static async run(job: ImportJob, machine: CommandMachine): Promise<ExitCode> {
+    mustHaveRemovedLabels(job);
     // The sizes of the source's files are fixed by now, so no sample in them should be later.
     const nowMs = machine.clock.nowMs() + 1;
     const { queries, limits } = await connect(job, machine);
@@ -102,9 +102,9 @@ export class Importer {
   }
 
   async #import(): Promise<ExitCode> {
-    const { client, workDirectory, identity } = this.#job;
+    const { client, workDirectory, identity, removedLabels } = this.#job;
     const { fileSystem, err } = this.#machine;
-    const job = [identity, client.url, [...this.#labelsOf().labels]];
+    const job = [identity, client.url, [...this.#labelsOf().labels], [...removedLabels]];
     const resume = new ResumeFile(fileSystem, workDirectory, job);
     await this.#verify(await this.#unfinished(this.#wantedBlocks(), resume));
     try {
@@ -231,29 +231,29 @@ export class Importer {
     if (tombstones !== undefined) this.#verdict.skip(DELETED, meta.stats.numSamples - samplesLeft);
   }
 
-  /** The external labels of a block or of the WAL, and the replica's name if that is left out of them. */
-  #labelsOf(block?: SourceBlock): { labels: ExternalLabels; replica: string | undefined } {
+  /** The external labels of a block or of the WAL. `lost` has those that are removed or replaced, which may have named a replica. */
+  #labelsOf(block?: SourceBlock): { labels: ExternalLabels; lost: [string, string][] } {
+    const own = block === undefined ? [] : Object.entries(externalLabels(block.meta));
     // The API does not carry the external labels that Thanos gives a block.
-    const own = Object.entries(withoutOwnLabels(block?.meta.thanos?.labels ?? {}));
-    const labels = new Map([...own.filter(([, value]) => value !== ""), ...this.#job.labels]);
-    const name = this.#limits && replicaLabel(this.#limits, labels);
-    const replica = name && labels.get(name);
-    if (name !== undefined) labels.delete(name);
-    return { labels, replica };
+    const given = [...own, ...this.#job.labels];
+    const labels = new Map(given.filter(([name]) => !this.#job.removedLabels.has(name)));
+    const replica = this.#limits && replicaLabel(this.#limits, labels);
+    if (replica !== undefined) labels.delete(replica);
+    return { labels, lost: given.filter(([name, value]) => labels.get(name) !== value) };
   }
 
   #parts(): SourcePart[] {
     const parts: SourcePart[] = [];
     for (const [index, source] of this.#job.sources.entries()) {
       const partOf = (block?: SourceBlock): Pick<SourcePart, "server" | "external"> => {
-        const { labels, replica } = this.#labelsOf(block);
-        return { server: JSON.stringify([index, replica]), external: labels };
+        const { labels, lost } = this.#labelsOf(block);
+        return { server: JSON.stringify([index, lost]), external: labels };
       };
       for (const block of source.blocks.filter((it) => this.#verified.has(it))) {
         const { minTimeMs, maxTimeMs, compaction } = block.meta;
         if (compaction.hints?.includes("from-out-of-order")) continue;
         // Other blocks may have been backfilled, and are free to overlap.
-        const isScraped = source.head !== undefined || this.#labelsOf(block).replica !== undefined;
+        const isScraped = source.head !== undefined || this.#labelsOf(block).lost.length > 0;
         parts.push({
           ...partOf(block),
           name: block.directory,
@@ -388,6 +388,18 @@ export class Importer {
         }
       : undefined;
   }
+}
+
+/** The series of a directory keep their own labels, so such a flag would do nothing. */
+function mustHaveRemovedLabels({ sources, removedLabels, configuredLabels }: ImportJob): void {
+  const ofBlocks = sources
+    .flatMap(({ blocks }) => blocks)
+    .flatMap(({ meta }) => Object.keys(externalLabels(meta)));
+  const [name] = removedLabels.difference(configuredLabels).difference(new Set(ofBlocks));
+  if (name === undefined) return;
+  throw new CommandError(
+    `--external-label=${name}= removes nothing: neither --prometheus-config nor a block has this external label, and the series of a directory keep their own labels`,
+  );
 }
 
 function totalBytes(blocks: readonly SourceBlock[], heads: readonly SourceHead[]): number {

@@ -50,15 +50,35 @@ test("a pair without replica labels is refused too, in one command or in two", a
   assert.equal((await rig.run("b", "--external-label=site=b")).code, 0);
 });
 
-test("a pair whose labels are in its blocks, as with Thanos, is refused", async () => {
+/** Writes a block for each of two servers, whose label `name` differs. */
+async function thanosPair(name: string): Promise<{ rig: Rig; first: string }> {
   const rig = new Rig();
+  const blocks: string[] = [];
   for (const number of [1, 2]) {
-    const path = `${await rig.block(number, [[{ __name__: "m" }, scrapes(4, number * 7_000)]])}/meta.json`;
+    blocks.push(await rig.block(number, [[{ __name__: "m" }, scrapes(4, number * 7_000)]]));
+    const path = `${blocks.at(-1)}/meta.json`;
     const meta = JSON.parse(Buffer.from(await rig.disk.readFile(path)).toString()) as object;
-    const labels = { cluster: "c", __replica__: `${number}` };
+    const labels = { cluster: "c", [name]: `${number}` };
     await rig.write(path, JSON.stringify({ ...meta, thanos: { labels } }));
   }
-  await assertRefused(rig, "data");
+  return { rig, first: blocks[0]! };
+}
+
+test("a pair whose labels are in its blocks, as with Thanos, is refused", async () => {
+  await assertRefused((await thanosPair("__replica__")).rig, "data");
+  const { rig } = await thanosPair("replica");
+  await assertRefused(rig, "data", "--external-label=replica=");
+  await assertRefused(rig, "data", "--external-label=replica=x");
+});
+
+test("an empty value removes a block's external label, and is refused if there is none", async () => {
+  const { rig, first } = await thanosPair("replica");
+  const unknown = await rig.run(first, "--external-label=zone=");
+  assert.deepEqual([unknown.code, /zone= removes nothing/.test(unknown.text)], [2, true]);
+  const hidden = await rig.run(first, "--external-label=__otlp__=deltas");
+  assert.deepEqual([hidden.code, /__otlp__ is reserved/.test(hidden.text)], [2, true]);
+  assert.equal((await rig.run(first, "--external-label=replica=")).code, 0);
+  assert.deepEqual(Object.keys((await rig.stored()).series), ["__name__=m,cluster=c"]);
 });
 
 test("backfilled blocks may overlap stored samples", async () => {

@@ -30,8 +30,6 @@ const NEAREST_MS = 3650 * DAY_MS;
 
 interface UrlJob extends Omit<ImportJob, "sources"> {
   readonly source: UrlSource;
-  /** The source's series lose these labels. */
-  readonly removedLabels: ReadonlySet<string>;
 }
 
 type OnProgress = (share: number) => void;
