@@ -27,6 +27,14 @@ test("stale markers do not depend on where steps end, also after an evaluation o
   }
 });
 
+test("a backfill fails if its rules return nothing, as for a mistyped tenant", async () => {
+  const rig = new Rig();
+  await rig.store([RULE]);
+  rig.script = () => pods();
+  await rig.run(1, /returned no series in this range; check --tenant/);
+  await rig.run(1, /returned no series/, "--dry-run");
+});
+
 test("a rule does not see this time's samples of the later rules that are left out", async () => {
   const rig = new Rig();
   const [before, after] = [

@@ -262,7 +262,7 @@ add("--run leaves a test out", true, {
 add(
   "--run selects a test",
   false,
-  { test: { name: "wrong" }, flags: ["--run=x", "--run=ron"] },
+  { test: { name: "wrong" }, flags: ["--run=^w", "--run=ron"] },
   recorded,
 );
 add("a time without a unit", false, {}, gives("m", "60"));

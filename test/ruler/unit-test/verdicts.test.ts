@@ -51,6 +51,7 @@ test("unlike in promtool, a run fails if it leaves out rules or tests nothing", 
     ["rule_files: ['no/*']\ntests: [{}]", [], /no rule file matches "no\/\*"/],
     ["", [], /the file has no tests/],
     ["tests: [{name: a}]", ["--run=b"], /no test matches --run/],
+    ["tests: [{name: a}, {name: b}]", ["--run=a", "--run=b", "--run=c"], /2 tests\n.*--run=c$/m],
   ] as const) {
     const { status, out } = await run({ "test.yml": text }, ...flags);
     assert.equal(status, 1);

@@ -80,8 +80,7 @@ export class Backfill {
     if (state !== undefined) err(`Resuming from ${this.#stateFile}.`);
     try {
       state ??= await this.#begin();
-      await this.#finish(state);
-      return EXIT.ok;
+      return await this.#finish(state);
     } catch (error) {
       if (!(error instanceof Refused || error instanceof CommandError)) throw error;
       err(error.message);
@@ -113,7 +112,7 @@ export class Backfill {
     return state;
   }
 
-  async #finish(from: State): Promise<void> {
+  async #finish(from: State): Promise<ExitCode> {
     const { err, clock, fileSystem } = this.#machine;
     const beganMs = clock.monotonicMs();
     for (let state = from, sinceMs = beganMs; ;) {
@@ -149,17 +148,23 @@ export class Backfill {
     }
   }
 
-  #report({ samples, unchanged, replaced, blocks, gaps }: State, visibleInMs: number): void {
+  #report({ samples, unchanged, replaced, blocks, gaps }: State, visibleInMs: number): ExitCode {
     const { out, err } = this.#machine;
     if (gaps > 0) err(`warning: ${gaps} evaluations of rules failed and left gaps`);
-    if (samples + unchanged === 0) err("warning: the rules returned no series in this range");
+    if (samples + unchanged === 0) {
+      err("The rules returned no series in this range; check --tenant, --start and --end.");
+      err("Nothing was written.");
+      return EXIT.refused;
+    }
     if (unchanged + replaced > 0)
       err(`Of the stored samples, ${unchanged} were right and ${replaced} wrong.`);
-    if (this.#job.request.dry_run) return out(`Would write ${samples} samples.`);
     const when = visibleInMs === 0 ? "now" : `within ${formatDuration(visibleInMs)}`;
     out(
-      `Wrote ${samples} samples in ${formatNumberOf(blocks, "block", "blocks")}. Queries see them ${when}.`,
+      this.#job.request.dry_run
+        ? `Would write ${samples} samples.`
+        : `Wrote ${samples} samples in ${formatNumberOf(blocks, "block", "blocks")}. Queries see them ${when}.`,
     );
+    return EXIT.ok;
   }
 
   async #step(cursor: State["cursor"] | undefined): Promise<BackfillResponse> {

@@ -68,7 +68,8 @@ For backfill:
   --allow-expired      fill gaps although retention has removed or downsampled inputs
   --state-file=PATH    where progress is kept (default ./muninn-backfill-HASH.json); the same command resumes
 
-Exit status: 0 success; 1 invalid rules, a failed test or a refused change; 2 wrong usage or no usable response.`;
+Exit status: 0 success; 1 invalid rules, a failed test, a refused change or a backfill without results;
+2 wrong usage or no usable response.`;
 
 const CHECK_FLAGS = {
   "name-validation-scheme": { type: "string", default: "utf8" },
@@ -193,7 +194,7 @@ async function test(args: string[], machine: CommandMachine): Promise<ExitCode> 
       ignoresUnknownKeys: values["ignore-unknown-fields"],
     },
     delayedNameRemoval: features.includes("promql-delayed-name-removal"),
-    run: values.run && namePattern(values.run),
+    run: values.run?.map(namePattern),
     debug: values.debug,
     junitFile: values.junit,
   };
@@ -202,9 +203,9 @@ async function test(args: string[], machine: CommandMachine): Promise<ExitCode> 
   return await testFiles(positionals, options, machine);
 }
 
-function namePattern(patterns: readonly string[]): RE2JS {
+function namePattern(pattern: string): RE2JS {
   try {
-    return RE2JS.compile(patterns.join("|"));
+    return RE2JS.compile(pattern);
   } catch (error) {
     throw new CommandError(`--run: ${errorMessage(error)}`);
   }

@@ -19,8 +19,8 @@ import { type FileResult, junitXml } from "./junit.ts";
 export interface TestOptions {
   readonly rules: RuleParseOptions & Required<Pick<RuleParseOptions, "parseOptions">>;
   readonly delayedNameRemoval: boolean;
-  /** Only the tests whose name matches. */
-  readonly run: RE2JS | undefined;
+  /** Only the tests whose name matches one of these. */
+  readonly run: readonly RE2JS[] | undefined;
   readonly debug: boolean;
   readonly junitFile: string | undefined;
 }
@@ -31,9 +31,15 @@ export async function testFiles(
   machine: CommandMachine,
 ): Promise<ExitCode> {
   const results: FileResult[] = [];
+  const unmatched = new Set(options.run);
+  const isChosen = (name: string): boolean => {
+    const matching = options.run?.filter((pattern) => pattern.test(name));
+    for (const pattern of matching ?? []) unmatched.delete(pattern);
+    return matching?.length !== 0;
+  };
   let status: ExitCode = EXIT.ok;
   for (const file of files) {
-    const result = await testFile(file, options, machine);
+    const result = await testFile(file, isChosen, options, machine);
     results.push(result);
     const { problems, tests } = result;
     const failed = tests.filter(({ failures }) => failures.length > 0);
@@ -49,7 +55,9 @@ export async function testFiles(
     else if (tests.length === 0) machine.out(`SKIPPED ${file}: no test matches --run`);
     else machine.out(`SUCCESS ${file}: ${tests.length} ${tests.length === 1 ? "test" : "tests"}`);
   }
-  if (results.every(({ tests }) => tests.length === 0)) status = EXIT.refused;
+  for (const pattern of unmatched)
+    machine.out(`FAILED: no test matches --run=${pattern.pattern()}`);
+  if (unmatched.size > 0) status = EXIT.refused;
   if (options.junitFile !== undefined) {
     await machine.fileSystem
       .writeFileAtomic(options.junitFile, Buffer.from(junitXml(results)))
@@ -62,6 +70,7 @@ export async function testFiles(
 
 async function testFile(
   path: string,
+  isChosen: (name: string) => boolean,
   options: TestOptions,
   { fileSystem, clock, err }: CommandMachine,
 ): Promise<FileResult> {
@@ -95,9 +104,7 @@ async function testFile(
       problems.push(`${path}: rule_files: ${quoted(pattern)}: ${errorMessage(error)}`);
     }
   }
-  const chosen = [...file.tests.entries()].filter(
-    ([, { name }]) => options.run?.test(name) ?? true,
-  );
+  const chosen = [...file.tests.entries()].filter(([, { name }]) => isChosen(name));
   if (file.tests.length === 0) problems.push(`${path}: the file has no tests`);
   if (chosen.length === 0) return result;
   const groups: RuleGroup[] = [];
