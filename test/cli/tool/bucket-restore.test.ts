@@ -163,6 +163,11 @@ test("restore abandons one series deletion, and leaves merged blocks marked", as
   await compactAndClean(tenant);
   assert.match((await run("restore", TENANT)).out, /no marked block has samples to bring back/);
   await deleteSeries(tenant, '{job="a"}', 0, DAY_MS);
+  const unnamed = await run("restore", TENANT);
+  assert.match(
+    `${unnamed.code} ${unnamed.err}`,
+    /^1 \{job="a"\} stays deleted.*--series-deletion=0/,
+  );
   await compactAndClean(tenant);
   assert.deepEqual(await liveCounts(tenant), { [B]: 120 });
   assert.equal((await run("restore", TENANT, "--series-deletion=none")).code, 1);

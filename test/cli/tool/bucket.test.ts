@@ -112,6 +112,15 @@ test("verify finds what is missing or damaged, and names it", async () => {
   assert.match((await run("verify", "team", NONE)).out, /problem \(missing\)/);
 });
 
+test("inspect says how much of a block is corrections or start times", async () => {
+  const { bucket, run } = await fixture();
+  const key = `team/${FIRST}/meta.json`;
+  const meta = JSON.parse(new TextDecoder().decode(await bucket.get(key, 9999)));
+  const stats = { ...meta.stats, numUncountedSeries: 1, numUncountedSamples: 300 };
+  await bucket.put(key, Buffer.from(JSON.stringify({ ...meta, stats })));
+  assert.match((await run("inspect", "team", FIRST)).out, /^of these +1 series and 300 samples/m);
+});
+
 test("verify fails over what makes a server warn or pause, and ls over a block that it cannot show", async () => {
   const unfinished = {
     version: 1,

@@ -58,6 +58,11 @@ function metaLines({ meta }: Block): string[] {
     `series      ${stats.numSeries}`,
     `chunks      ${stats.numChunks}`,
     `samples     ${stats.numSamples}`,
+    ...(stats.numUncountedSeries
+      ? [
+          `of these    ${stats.numUncountedSeries} series and ${stats.numUncountedSamples ?? 0} samples are corrections or start times`,
+        ]
+      : []),
   ];
 }
 

@@ -4,6 +4,7 @@ import type { Bucket } from "../../../objstore/bucket.ts";
 import { type CommandMachine, EXIT, type ExitCode } from "../../command.ts";
 import { verbOf } from "../words.ts";
 import { type BucketArguments, parseBucketArguments } from "./bucket-arguments.ts";
+import { isEmpty, whyNoBucket } from "./bucket-root.ts";
 import { FLUSH_HELP } from "./flush-help.ts";
 import { inspect } from "./inspect.ts";
 import { lifecycle } from "./lifecycle.ts";
@@ -118,12 +119,9 @@ export async function bucketTool(
   if (!bucketArguments.print) await mustHaveDirectory(config, bucketArguments, machine);
   return await withStorage(config, machine, async (storage) => {
     const { tenant } = bucketArguments;
-    const { bucket } = storage;
-    if (["ls", "verify", "dry-run"].includes(verb) && (await isEmpty(bucket, tenant))) {
-      const text =
-        tenant === undefined
-          ? `${bucket.name} is empty; check the storage flags and the storage prefix`
-          : `${bucket.name} has nothing of the tenant ${tenant}`;
+    const isSurvey = ["ls", "verify", "dry-run"].includes(verb);
+    const text = isSurvey ? await whyNothing(storage.bucket, tenant) : undefined;
+    if (text !== undefined) {
       // An empty list is the right answer for a new bucket, but a check of nothing proves nothing.
       const isListed = verb === "ls" && tenant === undefined;
       machine.err(isListed ? `warning: ${text}` : text);
@@ -133,8 +131,9 @@ export async function bucketTool(
   });
 }
 
-async function isEmpty(bucket: Bucket, tenant: string | undefined): Promise<boolean> {
-  for await (const _ of bucket.list(tenant === undefined ? "" : `${tenant}/`, { delimiter: "/" }))
-    return false;
-  return true;
+async function whyNothing(bucket: Bucket, tenant: string | undefined): Promise<string | undefined> {
+  if (!(await isEmpty(bucket, tenant))) return await whyNoBucket(bucket);
+  return tenant === undefined
+    ? `${bucket.name} is empty; check the storage flags and the storage prefix`
+    : `${bucket.name} has nothing of the tenant ${tenant}`;
 }

@@ -4,7 +4,11 @@ import { listTenant } from "../../../blocks/block-listing.ts";
 import type { EmptiedBlock } from "../../../blocks/bucket-index.ts";
 import { wasErased } from "../../../blocks/deleted-tenants.ts";
 import { losesSamples } from "../../../blocks/deletion-mark.ts";
-import { changeDeletions, readDeletionHistory } from "../../../blocks/deletions/deletions-store.ts";
+import {
+  changeDeletions,
+  readDeletionHistory,
+  readDeletions,
+} from "../../../blocks/deletions/deletions-store.ts";
 import { META_FILE } from "../../../blocks/layout.ts";
 import { Executor } from "../../../compactor/deletion/executor.ts";
 import { ManualEdits, undoText } from "../../../compactor/deletion/manual-edits.ts";
@@ -145,12 +149,21 @@ export async function restore(
     held.push(`${ulid} stays marked and will be deleted unless you restore it by name: ${why}`);
   for (const message of held) err(harmless(`${tenant}: ${message}`));
   if (held.length > 0) isComplete = false;
-  if (chosen.length + held.length === 0)
+  if (chosen.length + held.length === 0) {
     out(`${tenant}: no marked block has samples to bring back`);
-  else if (restored.length > 0)
+    // Then a series deletion is what the operator wants to undo.
+    const pending = seriesDeletion === undefined ? await readDeletions(storage.bucket, tenant) : [];
+    for (const { id, selectors } of pending.filter(({ isFinal }) => !isFinal)) {
+      err(
+        harmless(`${selectors.join(", ")} stays deleted; undo that with --series-deletion=${id}`),
+      );
+      isComplete = false;
+    }
+  } else if (restored.length > 0) {
     out(
       "Queries find restored blocks after the compactor's next cleanup and their next index refresh.",
     );
+  }
   return isComplete ? EXIT.ok : EXIT.refused;
 }
 

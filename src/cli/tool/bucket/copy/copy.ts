@@ -10,6 +10,7 @@ import { formatNumberOf } from "../../../../ui/format.ts";
 import { CommandError, type CommandMachine, EXIT, type ExitCode } from "../../../command.ts";
 import { harmless } from "../../table.ts";
 import { parseWithServerFlags, tenantOf } from "../bucket-arguments.ts";
+import { whyNoBucket } from "../bucket-root.ts";
 import { FLUSH_FLAGS, flushOf } from "../flush.ts";
 import { configOf, mustHaveDirectory, withStorage } from "../storage.ts";
 import { addBlocks } from "./add-blocks.ts";
@@ -74,6 +75,8 @@ export async function copy(argv: readonly string[], machine: CommandMachine): Pr
     machine.out(`From ${buckets.from.name} to ${buckets.to.name}`);
     const copier = new Copier(buckets, (block) => machine.err(`copied ${harmless(block)}`));
     try {
+      const wrongPlace = await whyNoBucket(buckets.from);
+      if (wrongPlace !== undefined) throw new Refusal(wrongPlace);
       const nowMs = machine.clock.nowMs();
       const options = { isBackup: values.backup, deletesAll: values.delete, nowMs, flush };
       if (addsBlocks) await addBlocks(buckets, copier, tenants);
