@@ -97,6 +97,10 @@ export async function pathFaults(
       warnings.push({ key, message: `${mistake}. It exists, so it stays in use` });
     }
   }
+  const tokensKey = "ingester.ring.tokens_file_path";
+  const tokens = runs("ingester") ? given.get(tokensKey)?.text : undefined;
+  if (tokens && (await kindOfPath(disk, tokens)) === "directory")
+    errors.push({ key: tokensKey, message: `${tokens} is a directory; name a file` });
   // These are first read long after the start.
   const isReadLater = (key: string): boolean =>
     (hasRuler && key.startsWith("ruler.alertmanager_client.")) ||

@@ -21,6 +21,7 @@ const CREDENTIAL = "tool credential --name=a --tenants=a --scopes=read";
 const FILES = {
   "/file": "text\n",
   "/empty": "",
+  [`/outer${BLOCK}/meta.json`]: "{}",
   "/token": "secret \r\n\r\n",
   "/lines": "one\ntwo\n",
   "/rules/a.yaml": "groups: [{name: g, rules: [{record: a, expr: up}]}]",
@@ -44,7 +45,7 @@ async function pathsOn(disk: MemoryFileSystem, path = ""): Promise<string[]> {
 
 async function run(line: string, created?: string): Promise<string> {
   const [disk, clock] = [new MemoryFileSystem(), new TestClock()];
-  for (const path of ["/rules", "/new-bucket"]) await disk.makeDirectory(path);
+  for (const path of ["/rules", "/new-bucket", `/outer${BLOCK}`]) await disk.makeDirectory(path);
   for (const [path, text] of Object.entries(FILES)) {
     await disk.writeFileAtomic(path, Buffer.from(text));
   }
@@ -89,6 +90,16 @@ async function run(line: string, created?: string): Promise<string> {
 }
 
 const CASES: readonly (readonly [line: string, outcome: RegExp])[] = [
+  ["tool import", /^2: Usage: muninn tool import/],
+  ["tool import help", /^0: Usage: muninn tool import/],
+  [`tool bucket verify help ${BUCKET}`, /^1: .*nothing of the tenant help/],
+  ...["verify", "verify bucket", "dry-run", "copy --to=/copy", "copy --add-blocks --to=/copy"].map(
+    (verb) =>
+      [
+        `tool bucket ${verb} -blocks-storage.filesystem.dir=/outer`,
+        /^1: .*is not a bucket/s,
+      ] as const,
+  ),
   ["tool bucket ls", /^2: .*data\/blocks, which does not exist/],
   ["tool bucket verify -blocks-storage.filesystem.dir=/no", /^2: .*\/no, which does not exist/],
   ["tool bucket dry-run -blocks-storage.filesystem.dir=/file", /^2: .*\/file is a file/],
@@ -135,6 +146,7 @@ const CASES: readonly (readonly [line: string, outcome: RegExp])[] = [
   [`tool block inspect ${BLOCK}/ --match=m`, /^2: --match has an effect only on dump/],
   [`tool block inspect ${BLOCK} /other`, /^2: inspect reads one block/],
   [`tool block dump ${BLOCK} --match=a --match=b`, /^2: --match takes one selector/],
+  [`tool block dump ${BLOCK} --match={a!="b"}`, /^0: \{__name__="m"\} 1 1000$/],
   [`tool block dump ${BLOCK} --match=none`, /^1: no sample matches/],
   [`tool block dump ${BLOCK} --min-time=1700000000`, /^1: no sample matches.*Unix milliseconds$/],
   [`tool block dump ${BLOCK} --max-time=2026-01-01`, /^2: .*Unix milliseconds$/],
@@ -143,6 +155,7 @@ const CASES: readonly (readonly [line: string, outcome: RegExp])[] = [
   [`tool block rewrite ${BLOCK} `, /^2: name the directory/],
   ["tool config check ~/a.yaml", /^1: .*"~" is not expanded/s],
   ["tool config check -data-dir=/file", /^1: .*\/file is a file/s],
+  ["tool config check -ingester.ring.tokens-file-path=/rules", /^1: .*\/rules is a directory/s],
   [`${CREDENTIAL} --file=~/a.yaml`, /^2: --file: .*"~" is not expanded/],
   [`${CREDENTIAL} --file=/no/a.yaml`, /^2: --file: ENOENT/],
   [`${CREDENTIAL} --password-file=/token`, /^0: warning: .*line break/],

@@ -61,11 +61,11 @@ export async function tool(argv: readonly string[], machine: CommandMachine): Pr
   const [name, ...rest] = argv;
   const known = await TOOLS.get(name ?? "")?.();
   if (known !== undefined) {
-    // After a flag, "help" is a value, as in `--name help`.
-    const wantsHelp = rest.some(
-      (word, at) => isHelp(word) && (word !== "help" || !rest[at - 1]?.startsWith("-")),
-    );
-    if (rest.length > 0 && !wantsHelp) return await known.run(rest, machine);
+    // An unset shell variable leaves no word.
+    if (rest.length === 0) throw new CommandError(known.help);
+    // Among other words, "help" is the name of a tenant, a folder or a credential.
+    const wantsHelp = rest.some((word) => isHelp(word) && (word !== "help" || rest.length === 1));
+    if (!wantsHelp) return await known.run(rest, machine);
     machine.out(known.help);
     return EXIT.ok;
   }
