@@ -134,7 +134,7 @@ export async function exportTenant(job: ExportJob, machine: CommandMachine): Pro
   );
   if (others.length > 0) {
     err(
-      `warning: ${directory} has ${formatNumberOf(others.length, "more block", "more blocks")} from before, which may hold series that were deleted since`,
+      `warning: ${directory} has ${formatNumberOf(others.length, "more block", "more blocks")} from before, which may hold samples that were deleted or corrected since`,
     );
   }
   for (const omission of omissions) err(harmless(`Left out ${omission}`));
