@@ -9,6 +9,7 @@ import { type Grid, windowEnds } from "../plan/grid.ts";
 import { isOrdered } from "../plan/order.ts";
 import { type QueryPlan, queryParts } from "../plan/plan.ts";
 import { overPoints } from "../points/over-points.ts";
+import { overSubqueryWindows } from "../points/subquery-windows.ts";
 import type { Expr, MatrixSelector, Subquery } from "../syntax/ast.ts";
 import { unwrapParens } from "../syntax/ast.ts";
 import { valueType } from "../syntax/signatures.ts";
@@ -288,9 +289,11 @@ function storedSamples(evaluator: Evaluator, expr: Expr, grid: Grid): MatrixSeri
   assert(expr.kind === "matrix-selector" || expr.kind === "subquery", "a range vector");
   const all: MatrixSeries[] = [];
   const evaluate = (): void => addStoredSamples(evaluator, expr, grid, all);
-  evaluate();
-  if (expr.kind === "matrix-selector")
+  if (expr.kind === "subquery") overSubqueryWindows(evaluator, expr, grid, evaluate, () => {});
+  else {
+    evaluate();
     overPoints(evaluator, { ...pointUse(expr, grid), isShown: true, evaluate }, () => {});
+  }
   return byLabels(evaluator.labels, all);
 }
 

@@ -34,6 +34,8 @@ export interface EvalContext {
   readerOf(selector: VectorSelector): SeriesReader;
   /** Undefined if the selector has found no OTLP points. `overPoints` evaluates them. */
   pointsOf(selector: VectorSelector): PointGroups | undefined;
+  /** It has the selectors of OTLP points that a running subquery collects. */
+  readonly subqueryWindows: Map<VectorSelector, SubqueryWindows>;
   /** While `run` runs, the selector's reader is what `narrow` makes of it. */
   withNarrowedReader<Result>(selector: VectorSelector, narrow: Narrow, run: () => Result): Result;
   /** Pushes the series of an instant vector expression. */
@@ -48,6 +50,13 @@ export interface EvalContext {
   groupsOf(expr: Aggregate | Call, gather: () => readonly Group[]): readonly Group[];
   /** Of which topk and the like choose: as `gather` finds them, unless they were looked for elsewhere. */
   candidatesOf(expr: Aggregate, gather: () => SeriesList): SeriesList;
+}
+
+export interface SubqueryWindows {
+  /** For each window, these are the steps at which the selector is evaluated. */
+  readonly grids: readonly Grid[];
+  /** The selector adds each window that disagrees with those before it. The evaluation is then void, and is repeated in parts. */
+  readonly splits: Set<number>;
 }
 
 export type Narrow = (reader: SeriesReader) => SeriesReader;

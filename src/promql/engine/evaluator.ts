@@ -37,6 +37,7 @@ import {
   type EvalContext,
   type Narrow,
   notImplemented,
+  type SubqueryWindows,
   stepTimesMs,
 } from "./eval-context.ts";
 import { finishGroup, type Group, type GroupOp, newGroup } from "./group.ts";
@@ -67,6 +68,7 @@ export class Evaluator implements EvalContext {
   attempt = new Attempt();
   groups: GroupSource = LOCAL_GROUPS;
   needsWhole = false;
+  readonly subqueryWindows = new Map<VectorSelector, SubqueryWindows>();
   readonly #sets: readonly EncodedSeriesSet[];
   readonly #readers = new Map<string, Readers>();
   readonly #narrowed = new Map<VectorSelector, SeriesReader | undefined>();
@@ -152,7 +154,8 @@ export class Evaluator implements EvalContext {
     // No callback here: a query may be nested 1,000 deep, and each stack frame counts.
     const tracked = this.lifetimes.enter(emit);
     try {
-      const shared = this.plan.shared.get(expr);
+      // Such a subquery is evaluated on other grids than planned, and gives its series labels of its own.
+      const shared = this.subqueryWindows.size > 0 ? undefined : this.plan.shared.get(expr);
       if (grid.count > 1 && isStepInvariant(expr)) this.#onceForAll(expr, grid, tracked);
       else if (shared === undefined) this.#evaluate(expr, grid, tracked);
       else {

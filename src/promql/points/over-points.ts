@@ -2,17 +2,18 @@
  * Evaluates a selector, or a function of its range, for the series of OTLP points. The points of each lane are loaded into the kernel like
  * the samples of any series, so only the rate of deltas needs arithmetic of its own.
  */
-import { emptyLike, recordAt, rowOfRecords } from "../../kernel/host/histogram-row.ts";
+import { emptyLike } from "../../kernel/host/histogram-row.ts";
 import type { EvalContext } from "../engine/eval-context.ts";
 import { addHistogramNotes } from "../engine/histogram-notes.ts";
 import type { LabelSet } from "../engine/label-table.ts";
 import type { Row } from "../engine/rows.ts";
-import { copySeries, type Emit, type Series } from "../engine/series.ts";
+import type { Emit } from "../engine/series.ts";
 import type { LoadRange, SeriesReader } from "../engine/set-reader.ts";
 import { type Grid, sampleBounds, windowEnds } from "../plan/grid.ts";
 import type { VectorSelector } from "../syntax/ast.ts";
 import { type DeltaRate, rateOfDeltas } from "./delta-rate.ts";
 import { KernelSamples, loadPoints } from "./kernel-points.ts";
+import { type EvaluatePart, Pieces, partOfGrid } from "./pieces.ts";
 import {
   comparePoints,
   type Point,
@@ -25,7 +26,7 @@ import {
 import type { PointGroup, PointGroups } from "./point-groups.ts";
 import { PointWarnings } from "./point-warnings.ts";
 import { type GroupPoints, readGroup } from "./read-points.ts";
-import { Writers, withStartZeros } from "./writers.ts";
+import { adopts, type WindowNames, Writers, withStartZeros } from "./writers.ts";
 
 export interface PointUse {
   readonly selector: VectorSelector;
@@ -36,8 +37,8 @@ export interface PointUse {
   readonly load: Omit<LoadRange, "minTimeMs" | "maxTimeMs">;
   /** The samples themselves are the result. */
   readonly isShown?: boolean;
-  /** Evaluates the series of the selector's reader on a part of the grid, which begins at `firstStep`. */
-  evaluate(part: Grid, firstStep: number, emit: Emit): void;
+  /** It evaluates the series of the selector's reader. */
+  readonly evaluate: EvaluatePart;
   /** This replaces `evaluate` for deltas. `emitTo` makes a series of the result from a series' labels and its row. */
   readonly rate?:
     | {
@@ -55,12 +56,6 @@ export function overPoints(context: EvalContext, use: PointUse, emit: Emit): voi
   for (const group of groups.groups) evaluation.evaluate(group, emit);
 }
 
-/** This is a result for some of the steps. */
-interface Piece {
-  readonly firstStep: number;
-  readonly series: Series;
-}
-
 class PointEvaluation {
   readonly #context: EvalContext;
   readonly #groups: PointGroups;
@@ -69,7 +64,7 @@ class PointEvaluation {
   readonly #warnings: PointWarnings;
   /** These windows have all that a step reads, which includes the lookback of an instant selector or a modifier. */
   readonly #windows: StepWindows;
-  #pieces = new Map<LabelSet, Piece[]>();
+  readonly #pieces: Pieces;
 
   constructor(context: EvalContext, groups: PointGroups, use: PointUse) {
     const { selector, rangeMs, grid } = use;
@@ -78,6 +73,7 @@ class PointEvaluation {
     this.#context = context;
     this.#groups = groups;
     this.#use = use;
+    this.#pieces = new Pieces(context, grid.count);
     this.#load = { ...use.load, ...sampleBounds(selector, rangeMs, grid, lookbackMs) };
     this.#warnings = new PointWarnings(context, selector);
     this.#windows = {
@@ -95,15 +91,15 @@ class PointEvaluation {
     context.kernel.prepare(this.#use.grid.count);
     const source = new KernelSamples(context, this.#groups.all, this.#load);
     const points = readGroup(group, source, this.#load);
-    const [hasDeltas, hasShared] = [this.#stepsOf(points.deltas), this.#stepsOf(points.shared)];
+    const hasDeltas = this.#stepsOf(points.deltas);
     if (hasDeltas.includes(1)) this.#deltas(group, points, hasDeltas);
-    if (hasShared.includes(1)) this.#writers(group, points, hasShared, hasDeltas);
+    const taken = this.#writers(group, points, hasDeltas);
     source.release();
     // At steps without points, the other series are read as if the group did not exist.
-    for (const { series } of group.started) this.#ordinary(series, hasShared);
-    const hasPoints = hasShared.map((has, step) => has | hasDeltas[step]!);
+    for (const { series } of group.started) this.#ordinary(series, taken.started);
+    const hasPoints = hasDeltas.map((has, step) => has | taken.plain[step]!);
     if (group.plain !== undefined) this.#ordinary(group.plain, hasPoints);
-    this.#emitPieces(emit);
+    this.#pieces.drainTo(emit);
   }
 
   /** Returns 1 for each step that reads one of the points. */
@@ -122,7 +118,7 @@ class PointEvaluation {
     this.#warnings.ofDeltas(labels);
     if (rate === undefined) {
       const all = plain.length === 0 ? deltas : [...plain, ...deltas].sort(comparePoints);
-      const keep = this.#keeping(0, (step) => isRead[step] === 1);
+      const keep = this.#pieces.keeping(0, (step) => isRead[step] === 1);
       this.#lane(labels, all, { from: 0, to: grid.count }, keep);
       return;
     }
@@ -130,18 +126,24 @@ class PointEvaluation {
     const request = { name: rate.name, modifier: selector.modifier, windows, isRead };
     const { row, notes } = rateOfDeltas(this.#context, request, deltas, plain);
     addHistogramNotes(this.#context, notes, labels, selector);
-    if (row.present.includes(1)) rate.emitTo(this.#keeping(0))(labels, row);
+    if (row.present.includes(1)) rate.emitTo(this.#pieces.keeping(0))(labels, row);
   }
 
+  /** Returns 1 for each step at which the lanes have the samples of the group's other series. */
   #writers(
     group: PointGroup,
-    { shared, started, plain }: GroupPoints,
-    isRead: Uint8Array,
+    all: GroupPoints,
     hasDeltas: Uint8Array,
-  ): void {
+  ): Record<"started" | "plain", Uint8Array> {
+    const { shared, started, plain } = all;
+    const isRead = this.#stepsOf(shared);
+    if (!isRead.includes(1)) return { started: isRead, plain: isRead };
     const isCounter = this.#load.isCounter === true;
-    const runs = new Writers([...started, ...shared], plain).runs({
-      ...{ windows: this.#windows, isRead, hasDeltas, isCounter },
+    const writers = new Writers([...started, ...shared], plain, isCounter);
+    const fixed = this.#namesInSubquery(writers, all);
+    if (fixed !== undefined) isRead.fill(1);
+    const runs = writers.runs({
+      ...{ windows: this.#windows, isRead, hasDeltas, names: fixed?.names },
       checkStop: () => this.#context.budget.checkStop(),
     });
     for (const { steps, lanes } of runs) {
@@ -149,16 +151,35 @@ class PointEvaluation {
         const labels = this.#groups.labels(group, name);
         if (name !== "") this.#warnings.ofOverlap(labels);
         const lane = isCounter ? withStartZeros(points, zeroLike) : points;
-        this.#lane(labels, lane, steps, this.#keeping(steps.from));
+        this.#lane(labels, lane, steps, this.#pieces.keeping(steps.from));
       }
     }
     const isTwin = ({ startMs, endMs }: Point, i: number): boolean =>
       startMs === undefined && endMs === shared[i + 1]?.endMs;
     if (shared.some(isTwin))
       this.#warnings.ofProcesses(this.#groups.labels(group, ""), "their values are mixed");
+    return { started: isRead, plain: fixed?.hasDeltas === true ? hasDeltas : isRead };
   }
 
-  #lane(labels: LabelSet, points: readonly Point[], { from, to }: Stretch, emit: Emit): void {
+  /** Returns the names that hold throughout the windows of the subquery around the selector. Undefined lets each step decide. */
+  #namesInSubquery(writers: Writers, points: GroupPoints): WindowNames | undefined {
+    const { selector, rangeMs } = this.#use;
+    const windows = this.#context.subqueryWindows.get(selector);
+    if (windows === undefined) return undefined;
+    let agreed: WindowNames | undefined;
+    for (const [i, grid] of windows.grids.entries()) {
+      this.#context.budget.checkStop();
+      const bounds = sampleBounds(selector, rangeMs, grid, this.#context.plan.options.lookbackMs);
+      const own = grid.count === 0 ? undefined : writers.namesThroughout(points, bounds);
+      if (i > 0 && agreed?.hasDeltas === own?.hasDeltas && adopts(agreed?.names, own?.names))
+        continue;
+      if (i > 0) windows.splits.add(i);
+      agreed = own;
+    }
+    return agreed;
+  }
+
+  #lane(labels: LabelSet, points: readonly Point[], steps: Stretch, emit: Emit): void {
     const { all } = this.#groups;
     const { grid, isShown = false } = this.#use;
     const { shown, minTimeMs } = this.#load;
@@ -174,13 +195,12 @@ class PointEvaluation {
       load: (kernel, _, range) =>
         loadPoints(kernel, loaded, range.shown === "count" && shown !== "count"),
     };
-    const part = { ...grid, startMs: grid.startMs + from * grid.stepMs, count: to - from };
-    this.#run(reader, part, from, emit);
+    this.#run(reader, partOfGrid(grid, steps), steps.from, emit);
   }
 
   #ordinary(series: number, isTaken: Uint8Array): void {
     if (!isTaken.includes(0)) return;
-    const keep = this.#keeping(0, (step) => isTaken[step] === 0);
+    const keep = this.#pieces.keeping(0, (step) => isTaken[step] === 0);
     this.#run(this.#groups.only([series]), this.#use.grid, 0, keep);
   }
 
@@ -191,47 +211,8 @@ class PointEvaluation {
       () => this.#use.evaluate(part, firstStep, emit),
     );
   }
-
-  #keeping(firstStep: number, isKept?: (step: number) => boolean): Emit {
-    return (result) => {
-      const series = copySeries(result);
-      const { present } = series;
-      if (isKept) for (let s = 0; s < present.length; s++) if (!isKept(s)) present[s] = 0;
-      if (!present.includes(1)) return;
-      this.#context.budget.holdSeries(series);
-      this.#context.lifetimes.hold(series.labels);
-      this.#pieces.getOrInsert(series.labels, []).push({ firstStep, series });
-    };
-  }
-
-  #emitPieces(emit: Emit): void {
-    const all = this.#pieces;
-    this.#pieces = new Map();
-    for (const pieces of all.values()) {
-      for (const { series } of pieces) this.#context.budget.releaseSeries(series);
-      emit(joined(pieces, this.#use.grid.count));
-    }
-  }
 }
 
 function zeroLike({ histogram }: Point, timeMs: number): Point {
   return sampleAt(timeMs, 0, histogram && emptyLike(histogram));
-}
-
-/** No two pieces have a value at the same step. */
-function joined(pieces: readonly Piece[], steps: number): Series {
-  const first = pieces[0]!.series;
-  if (pieces.length === 1 && first.values.length === steps) return first;
-  const [values, present] = [new Float64Array(steps), new Uint8Array(steps)];
-  const hasHistograms = pieces.some(({ series }) => series.histograms !== undefined);
-  const records = Array.from<Uint8Array | undefined>({ length: hasHistograms ? steps : 0 });
-  for (const { firstStep, series } of pieces) {
-    for (const [s, isPresent] of series.present.entries()) {
-      if (isPresent === 0) continue;
-      values[firstStep + s] = series.values[s]!;
-      present[firstStep + s] = 1;
-      if (hasHistograms) records[firstStep + s] = recordAt(series.histograms, s);
-    }
-  }
-  return { ...first, values, present, histograms: rowOfRecords(records) };
 }

@@ -4,9 +4,15 @@ import type { StartsPart } from "../../model/point-times.ts";
 import type { LabelSet, LabelTable } from "../engine/label-table.ts";
 import { SetLabels } from "../engine/set-labels.ts";
 import type { SeriesReader } from "../engine/set-reader.ts";
+import type { Aggregate } from "../syntax/ast.ts";
 
 /** Results have this label where writers overlap. Release 0.5.0 stored it. */
 export const START_LABEL = "otel_start_time";
+
+export function dropsStartLabel({ op, grouping, without }: Aggregate): boolean {
+  const isChoice = ["topk", "bottomk", "limitk", "limit_ratio"].includes(op);
+  return !isChoice && grouping.includes(START_LABEL) === without;
+}
 
 /** These are the two series of the set in which one replica has its points. */
 export interface StoredPoints {

@@ -5,7 +5,7 @@ import { type Expr, inputsOf, type VectorSelector } from "../syntax/ast.ts";
 import { type FunctionName, functionInfo } from "../syntax/functions.ts";
 import { quoteGo } from "../syntax/go-text.ts";
 import { valueType } from "../syntax/signatures.ts";
-import { START_LABEL } from "./point-groups.ts";
+import { dropsStartLabel, START_LABEL } from "./point-groups.ts";
 
 /** These functions compare a series' values with each other, as if they were running totals. */
 const OF_TOTALS: readonly FunctionName[] = ["delta", "idelta", "deriv", "predict_linear", "resets"];
@@ -20,8 +20,6 @@ interface Use {
   readonly isInSubquery?: boolean;
   /** An operator looks for a partner with the same `otel_start_time`. */
   readonly isJoined?: boolean;
-  /** A subquery collects the steps by their labels, and a writer has `otel_start_time` only at some of them. */
-  readonly isCollected?: boolean;
 }
 
 export class PointWarnings {
@@ -50,8 +48,6 @@ export class PointWarnings {
   ofOverlap(labels: LabelSet): void {
     if (this.#uses.some(({ isJoined }) => isJoined === true))
       this.ofProcesses(labels, "their series cannot be matched between metrics");
-    if (this.#uses.some(({ isCollected }) => isCollected === true))
-      this.ofProcesses(labels, "a subquery of their series may count one twice");
   }
 
   ofProcesses(labels: LabelSet, consequence: string): void {
@@ -81,15 +77,12 @@ export class PointWarnings {
 function useBelow(expr: Expr, use: Use): Use {
   switch (expr.kind) {
     case "subquery":
-      return { ...use, isInSubquery: true, isCollected: true };
+      return { ...use, isInSubquery: true };
     case "call":
       if (functionInfo(expr.name).range === undefined) return use;
       return { ...use, fn: expr.name, isInSubquery: false };
-    case "aggregate": {
-      const isChoice = ["topk", "bottomk", "limitk", "limit_ratio"].includes(expr.op);
-      const keepsLabel = isChoice || expr.grouping.includes(START_LABEL) !== expr.without;
-      return keepsLabel ? use : { ...use, isJoined: false, isCollected: false };
-    }
+    case "aggregate":
+      return dropsStartLabel(expr) ? { ...use, isJoined: false } : use;
     case "binary": {
       const { matching } = expr;
       if (inputsOf(expr).some((side) => valueType(side) === "scalar")) return use;

@@ -7,7 +7,16 @@
  *
  * Each step looks at its own window only, so the result does not depend on how a query is split.
  */
-import { comparePoints, type Point, readAt, type StepWindows, type Stretch } from "./point.ts";
+import type { TimeRange } from "../../base/time-range.ts";
+import {
+  comparePoints,
+  endingIn,
+  type Point,
+  readAt,
+  type StepWindows,
+  type Stretch,
+} from "./point.ts";
+import type { GroupPoints } from "./read-points.ts";
 
 /** The value of `otel_start_time`, which is empty where there is one lane. */
 type LaneName = string;
@@ -24,7 +33,8 @@ export interface WriterOptions {
   readonly isRead: Uint8Array;
   /** At steps with 1, deltas have the plain labels and the plain samples. */
   readonly hasDeltas: Uint8Array;
-  readonly isCounter: boolean;
+  /** These hold at all steps, in place of each step's own. */
+  readonly names?: Names;
   readonly checkStop: () => void;
 }
 
@@ -45,7 +55,14 @@ interface Writer {
 /** A name for each writer's number. Undefined: all points are one lane. */
 type Names = Map<number, LaneName | undefined> | undefined;
 
+export interface WindowNames {
+  readonly names: NonNullable<Names>;
+  /** Deltas have the plain labels and the plain samples. */
+  readonly hasDeltas: boolean;
+}
+
 export class Writers {
+  readonly #isCounter: boolean;
   readonly #points: readonly Point[];
   readonly #numbers: Int32Array;
   readonly #ranks = [0, 0];
@@ -53,7 +70,8 @@ export class Writers {
   readonly #overlapFrom: Int32Array;
 
   /** `plain` has the samples without a hidden label. They continue in the first lane. */
-  constructor(shared: readonly Point[], plain: readonly Point[]) {
+  constructor(shared: readonly Point[], plain: readonly Point[], isCounter = false) {
+    this.#isCounter = isCounter;
     const points = [...plain, ...shared].sort(comparePoints);
     const isPlain = new Set(plain);
     const byStart = new Map<number, number[]>();
@@ -79,16 +97,16 @@ export class Writers {
 
   /** Neighbouring steps share a run as long as no writer changes its lane. */
   *runs(options: WriterOptions): Generator<LaneRun> {
-    const { windows, isRead, hasDeltas, isCounter } = options;
+    const { windows, isRead, hasDeltas } = options;
     let run: { steps: Stretch; points: Stretch; names: Names } | undefined;
     for (let step = 0; step < isRead.length; step++) {
       if (isRead[step] === 0) continue;
       options.checkStop();
       const points = readAt(this.#points, windows, step);
-      const names = this.#namesIn(points, hasDeltas[step] === 1, isCounter);
+      const names = options.names ?? this.#namesIn(points, hasDeltas[step] === 1);
       // An earlier step must not see the zero of a writer that it does not have.
       const hasNewZero = (from: number): boolean =>
-        isCounter && this.#points.slice(from, points.to).some(({ isFromZero }) => isFromZero);
+        this.#isCounter && this.#points.slice(from, points.to).some(({ isFromZero }) => isFromZero);
       if (run?.steps.to === step && !hasNewZero(run.points.to) && adopts(run.names, names)) {
         run.steps = { from: run.steps.from, to: step + 1 };
         run.points = { from: run.points.from, to: points.to };
@@ -98,6 +116,26 @@ export class Writers {
       run = { steps: { from: step, to: step + 1 }, points, names };
     }
     if (run !== undefined) yield { steps: run.steps, lanes: this.#lanes(run.points, run.names) };
+  }
+
+  /** Returns undefined if any steps within the range agree on the labels by themselves. */
+  namesThroughout(
+    group: GroupPoints,
+    { minTimeMs, maxTimeMs }: TimeRange,
+  ): WindowNames | undefined {
+    const has = (points: readonly Point[]): boolean => {
+      const { from, to } = endingIn(points, minTimeMs - 1, maxTimeMs);
+      return from < to;
+    };
+    if (!has(group.shared)) return undefined;
+    const inside = endingIn(this.#points, minTimeMs - 1, maxTimeMs);
+    const hasDeltas = has(group.deltas);
+    const names = this.#namesIn(inside, hasDeltas);
+    if (names !== undefined) return { names, hasDeltas };
+    // A step that has only samples of release 0.5.0 would show their stored label.
+    if (!has(group.started)) return undefined;
+    const numbers = this.#numbers.subarray(inside.from, inside.to);
+    return { names: new Map(Array.from(numbers, (number) => [number, ""])), hasDeltas };
   }
 
   #lanes({ from, to }: Stretch, names: Names): Map<LaneName, Point[]> {
@@ -110,7 +148,7 @@ export class Writers {
     return lanes;
   }
 
-  #namesIn({ from, to }: Stretch, hasDeltas: boolean, isCounter: boolean): Names {
+  #namesIn({ from, to }: Stretch, hasDeltas: boolean): Names {
     if (!hasDeltas && this.#overlapFrom[to - 1]! < from) return undefined;
     const writers = new Map<number, Writer>();
     const names: Names = new Map();
@@ -131,7 +169,7 @@ export class Writers {
     const first = laneNames[0] ?? "#0";
     if (names.has(PLAIN) && !hasDeltas) names.set(PLAIN, first);
     // In another writer's lane, a counter's point would be a false reset.
-    if (names.has(STARTLESS) && !(isCounter && lanes.length > 1)) names.set(STARTLESS, first);
+    if (names.has(STARTLESS) && !(this.#isCounter && lanes.length > 1)) names.set(STARTLESS, first);
     return names;
   }
 }
@@ -141,8 +179,9 @@ function follows(lastEndMs: number, startMs: number, firstEndMs: number): boolea
 }
 
 /** Adds `next` to the run's names, unless they contradict each other. */
-function adopts(names: Names, next: Names): boolean {
-  if (names === undefined || next === undefined) return names === next;
+export function adopts(names: Names, next: Names): boolean {
+  if (names === next) return true;
+  if (names === undefined || next === undefined) return false;
   for (const [number, name] of next)
     if (names.has(number) && names.get(number) !== name) return false;
   for (const [number, name] of next) names.set(number, name);

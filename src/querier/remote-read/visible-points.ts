@@ -112,7 +112,6 @@ function lanesOf(
     windows: { firstEndMs: maxTimeMs, endStepMs: 0, rangeMs: maxTimeMs - minTimeMs + 1 },
     isRead: Uint8Array.of(Number(shared.length > 0)),
     hasDeltas: Uint8Array.of(Number(deltas.length > 0)),
-    isCounter: false,
     checkStop: () => {},
   });
   const lanes = [...runs].flatMap((run) => [...run.lanes]);

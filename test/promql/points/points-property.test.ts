@@ -122,6 +122,11 @@ const QUERIES = [
   "last_over_time(m[5m])",
   "quantile_over_time((time() % 100) / 100, m[5m])",
   "absent_over_time(m[1m])",
+  "count_over_time(m[5m:1m])",
+  "count_over_time(m[20s:45s] offset 1m)",
+  "sum_over_time(increase(m[2m])[4m:30s])",
+  "count_over_time(last_over_time(m[2m:50s])[3m:40s])",
+  "count_over_time((m and m offset 1m)[3m:1m]) + count_over_time(m[3m:1m])",
 ];
 
 test("each step of a range query equals the instant query at its time [slow]", async () => {

@@ -151,15 +151,21 @@ test("joins between the metrics of several processes warn", () => {
     assert.deepEqual(warningsAt(query, 500, all), [], query);
 });
 
-test("a subquery warns if it may see a process with and without its start", () => {
-  const all = stored("shared", [...cumulative(0, 10, () => 30), ...cumulative(17, 10, () => 12)]);
-  assert.match(
-    warningsAt("sum(max_over_time(m[5m:1m]))", 240, all).join(),
-    /count one twice.*set service\.instance\.id/,
-  );
-  assert.deepEqual(valuesAt("max_over_time(sum(m)[5m:1m])", 240, all), [42]);
-  for (const query of ["max_over_time(sum(m)[5m:1m])", "sum(max_over_time(m[5m]))"])
-    assert.deepEqual(warningsAt(query, 240, all), [], query);
+test("a subquery tells processes apart over its whole window", () => {
+  const all = stored("shared", [...cumulative(0, 10, () => 30), ...cumulative(17, 30, () => 12)]);
+  assertTable(all, [
+    ["sum(max_over_time(m[10m:1m]))", 240, 42],
+    ["sum(max_over_time(m[10m:1m]))", 1200, 42],
+    ["sum(max_over_time(m[10m:1m]))", 1500, 12],
+    ["count_over_time(m[10m:1m])", 240, 3, 4],
+    ["sum(max_over_time(min_over_time(m[2m])[10m:1m]))", 240, 42],
+    ["sum(max_over_time(min_over_time(m[2m:1m])[10m:1m]))", 1200, 42],
+    ["max_over_time(sum(min_over_time(m[2m:1m]))[10m:1m])", 240, 42],
+    ["max_over_time(sum(m)[10m:1m]) + sum(max_over_time(m[10m:1m]))", 240, 84],
+  ]);
+  assert.deepEqual(startsAt("m[10m:1m]", 240, all), [`${ms(0)}`, `${ms(17)}`]);
+  assert.deepEqual(startsAt("max_over_time(m[10m:1m])", 1500, all), [undefined]);
+  assert.deepEqual(warningsAt("sum(max_over_time(m[10m:1m]))", 240, all), []);
 });
 
 test("a hidden label is no replica label", () => {
@@ -190,6 +196,7 @@ test("series of release 0.5.0 do not count beside their successors", () => {
   assertTable(one, [
     ["m", 250, 240],
     ["increase(m[1h])", 600, 600],
+    ["max_over_time(m[10m:1m])", 250, 240],
   ]);
   assert.deepEqual([startsAt("m", 130, one), startsAt("m", 250, one)], [[`${ms(0)}`], [undefined]]);
   const both = stored("shared", [...later(0, 1), ...later(17, 2)]);
