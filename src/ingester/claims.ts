@@ -3,7 +3,7 @@
  * open chunk, and does not say in which rows.
  */
 import { maxOf, minOf } from "../base/arrays.ts";
-import type { LocalIngester, PushResponse, SeriesBatch } from "../rpc/ingester.ts";
+import type { PushResponse, SeriesBatch } from "../rpc/ingester.ts";
 import { renumbered } from "../write/batch.ts";
 import { lostClaims } from "../write/claims.ts";
 import { subset } from "../write/rows.ts";
@@ -20,12 +20,12 @@ export class Claims {
     this.#samples = samples;
   }
 
-  /** Passes the rows whose timestamp is free, or already theirs, to the ingester. */
+  /** Passes the rows whose timestamp is free, or already theirs, to `store`. */
   async push(
     name: string,
     tenant: Tenant | undefined,
     batch: SeriesBatch,
-    ingester: Pick<LocalIngester, "push">,
+    store: (free: SeriesBatch) => Promise<PushResponse>,
   ): Promise<PushResponse> {
     const { seriesCount, sampleOffsets, timestampsMs } = batch;
     const ids = idWords(batch);
@@ -42,9 +42,9 @@ export class Claims {
       if (tenant !== undefined) await this.#readHolders(tenant, batch, timesMs, holders);
       const free = rows.filter((row) => holders[row] === values[row]);
       const lost = lostClaims(batch, [...rows.filter((row) => holders[row] !== values[row])]);
-      const stored = await ingester.push(name, {
+      const stored = await store({
         ...(free.length === seriesCount ? batch : subset(batch, free)),
-        isClaim: false,
+        isClaim: true,
       });
       return {
         unknownSeries: stored.unknownSeries.map((at) => free[at] ?? 0),

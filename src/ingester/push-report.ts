@@ -5,6 +5,7 @@ import type { RejectedSamples } from "../rpc/ingester.ts";
 import type { HeadReport } from "../tsdb/head/head.ts";
 import type { Wal } from "../tsdb/wal/wal.ts";
 import type { IngesterMetrics } from "./metrics.ts";
+import type { PushRows } from "./push-rows.ts";
 import { RECORD } from "./record-types.ts";
 import type { Tenant } from "./tenants.ts";
 
@@ -28,10 +29,13 @@ export function countAppend(
   metrics: IngesterMetrics,
   tenant: Tenant,
   report: AppendReport,
+  { isClaim }: PushRows,
 ): number {
   const user = tenant.name;
   const { acceptedSamples, duplicateSamples, createdSeries, outOfOrderSamples } = report;
   if (createdSeries > 0) metrics.seriesCreated.inc({ user }, createdSeries);
+  // A start sample belongs to its value, which is counted.
+  if (isClaim) return 0;
   if (outOfOrderSamples > 0) metrics.outOfOrderSamples.inc({ user }, outOfOrderSamples);
   return countSamples(metrics, tenant, acceptedSamples + duplicateSamples, report.refused);
 }

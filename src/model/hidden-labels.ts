@@ -2,7 +2,6 @@
  * Muninn stores some series in parts that differ only in a hidden label, and the reader joins them
  * (docs/internals/formats/hidden-labels.md). No sender may use these labels, and no result shows them.
  */
-import type { Matcher } from "./matchers.ts";
 
 /** A correction of a recorded series has this label, with a number from 1. At each timestamp the highest revision wins. */
 export const REVISION_LABEL = "__revision__";
@@ -32,9 +31,3 @@ export function isHiddenLabel(name: string): boolean {
 export function isStartsPart(value: string): boolean {
   return value === OTLP_PART.deltaStarts || value === OTLP_PART.sharedStarts;
 }
-
-/** A series that matches one of these belongs to another, so limits and bills do not count it. */
-export const UNCOUNTED_PARTS: readonly Matcher[] = [
-  { name: REVISION_LABEL, type: "!=", value: "" },
-  { name: OTLP_LABEL, type: "=~", value: `${OTLP_PART.deltaStarts}|${OTLP_PART.sharedStarts}` },
-];

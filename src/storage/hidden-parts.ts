@@ -3,6 +3,7 @@ import { Buffer } from "node:buffer";
 import { decodeText } from "../base/short-text.ts";
 import { inSteps, type Work } from "../base/work.ts";
 import { HIDDEN_LABELS, isStartsPart, OTLP_LABEL, REVISION_LABEL } from "../model/hidden-labels.ts";
+import { METRIC_NAME } from "../model/labels.ts";
 import type { EncodedSeriesSet, SeriesLabels } from "./encoded-series.ts";
 import { SymbolTable } from "./symbol-table.ts";
 
@@ -58,6 +59,17 @@ export function partOf(set: SeriesLabels, series: number): Part {
     else if (isSymbol(set, name, OTLP_LABEL)) part.otlp = valueAfter(at);
   }
   return part;
+}
+
+export function metricOf(set: SeriesLabels, series: number): string {
+  const { labels, labelOffsets, symbolBytes, symbolOffsets } = set;
+  const end = 2 * (labelOffsets[series + 1] as number);
+  for (let at = 2 * (labelOffsets[series] as number); at < end; at += 2) {
+    if (!isSymbol(set, labels[at] as number, METRIC_NAME)) continue;
+    const symbol = labels[at + 1] as number;
+    return decodeText(symbolBytes, symbolOffsets[symbol], symbolOffsets[symbol + 1]);
+  }
+  return "";
 }
 
 /** Limits and bills leave out revisions and OTLP starts, which belong to other series. */

@@ -63,17 +63,18 @@ test("a deletion takes all parts of a series, or none [slow]", async () => {
   assert.equal(Object.keys(await tenant.samples(await tenant.blocks())).length, 2);
 });
 
-test("a day's usage counts neither revisions nor starts [slow]", async () => {
+test("a day's usage counts neither revisions nor starts, and each series once [slow]", async () => {
   const tenant = new TestTenant();
   const start = packTimes("delta-starts", 0, { startMs: 0, endMs: 0, tag: 0 });
   await uploadDays(tenant, [...BASE, FIRST]);
   await uploadDays(tenant, [
     series({ __otlp__: "deltas" }, 1, 5, 6),
     series({ __otlp__: "delta-starts" }, start, 5, 6),
+    series({ __otlp__: "deltas", job: "b" }, 1, 7),
   ]);
   await tenant.clock.advance(2 * DAY_MS);
   await settle(tenant);
   const query = { start: "2026-01-01", end: "2026-01-01", isWanted: () => true };
   const [day] = await readUsage(tenant.bucket, query, new AbortController().signal);
-  assert.deepEqual([day?.state, day?.series, day?.samples], ["final", 3, 290]);
+  assert.deepEqual([day?.state, day?.series, day?.samples], ["final", 3, 291]);
 });

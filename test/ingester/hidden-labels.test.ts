@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Matcher } from "../../src/model/matchers.ts";
+import { seriesBatch } from "../testkit/series-batch.ts";
 import { type FixtureOptions, IngesterFixture } from "./ingester-fixture.ts";
 import { RepairCluster, samples } from "./repair-fixture.ts";
 
@@ -16,6 +17,10 @@ function partsOf(pod: string, ...parts: string[]) {
     labels: { __name__: "m", [/\d/.test(part) ? "__revision__" : "__otlp__"]: part, pod },
     samples: [[T0, 1]] as [number, number][],
   }));
+}
+
+function plain(pod: string, timeMs = T0) {
+  return { labels: { __name__: "m", pod }, samples: [[timeMs, 1]] as [number, number][] };
 }
 
 for (const [limit, options] of Object.entries(LIMITS)) {
@@ -37,6 +42,21 @@ for (const [limit, options] of Object.entries(LIMITS)) {
     assert.equal(fixture.ingester.status.tenants[0]?.seriesCount, 2);
     assert.equal((await fixture.ingester.allUserStats())[0]?.seriesCount, 2);
   });
+
+  test(`a series in several forms takes one place within ${limit}`, async () => {
+    const first = await IngesterFixture.start(options);
+    const accepted = [
+      [plain("a"), ...partsOf("a", "deltas", "shared"), ...partsOf("b", "shared")],
+      // The limit is reached by now.
+      [...partsOf("b", "delta-starts", "deltas"), plain("b")],
+    ];
+    for (const series of accepted) assert.deepEqual((await first.push("t", series)).rejected, []);
+    await first.ingester.stop();
+    const { files, clock } = first;
+    const fixture = await IngesterFixture.start({ ...options, files, clock, seed: 2 });
+    assert.equal(fixture.ingester.status.tenants[0]?.seriesCount, 2);
+    assert.equal((await fixture.push("t", [plain("c")])).rejected[0]?.reason, limit);
+  });
 }
 
 test("label statistics count each series once, and have no hidden label", async () => {
@@ -55,6 +75,33 @@ test("label statistics count each series once, and have no hidden label", async 
   assert.deepEqual(await counts([], T0), all);
   assert.deepEqual(await counts([{ name: "__otlp__", type: "=", value: "" }]), all);
   assert.deepEqual(await counts([{ name: "__otlp__", type: "=", value: "deltas" }]), [2]);
+});
+
+test("a series counts once while its plain form ends and leaves the head", async () => {
+  const fixture = await IngesterFixture.start();
+  const { ingester } = fixture;
+  const counts = async (activeSinceMs?: number): Promise<unknown> => {
+    const request = { matchers: [], names: ["A"], valuesMax: 0, sizeMaxBytes: 0, activeSinceMs };
+    const { seriesCount, labels } = await ingester.labelStatistics("t", request);
+    return [seriesCount, labels[0]?.seriesCount, ingester.status.tenants[0]?.seriesCount];
+  };
+  const labels = { A: "first", __name__: "m", job: "shop" };
+  const oldMs = T0 - 4 * 3_600_000;
+  await fixture.push("t", [{ labels, samples: [[oldMs, 1]] }]);
+  await fixture.push("t", [{ labels: { ...labels, __otlp__: "deltas" }, samples: [[T0, 1]] }]);
+  for (const sinceMs of [undefined, oldMs, T0]) assert.deepEqual(await counts(sinceMs), [1, 1, 1]);
+  await fixture.maintain();
+  assert.equal(ingester.status.tenants[0]?.minTimeMs, T0);
+  assert.deepEqual(await counts(), [1, 1, 1]);
+});
+
+test("the start of a point does not count as a stored sample", async () => {
+  const fixture = await IngesterFixture.start();
+  const claim = { ...seriesBatch(partsOf("a", "delta-starts"), true), isClaim: true };
+  assert.deepEqual((await fixture.ingester.push("t", claim)).rejected, []);
+  await fixture.push("t", partsOf("a", "deltas"));
+  assert.equal(Object.keys(await fixture.read("t")).length, 2);
+  assert.equal(fixture.ingester.status.tenants[0]?.storedSamples, 1);
 });
 
 test("repair copies the parts of a series to the same ingesters, from a head and from a block [slow]", async () => {

@@ -4,8 +4,15 @@ import type { CensusExports } from "./head-census.ts";
 export interface ReaderExports extends CensusExports {
   nextSeriesWalId(): bigint;
   nextPairWalId(): bigint;
-  listActive(since: bigint, fromRef: number, toRef: number, out: number): number;
-  listTokens(name: number, nameLength: number, fromRef: number, toRef: number, out: number): number;
+  listActive(since: bigint, fromRef: number, toRef: number, isCounted: number, out: number): number;
+  listTokens(
+    name: number,
+    nameLength: number,
+    fromRef: number,
+    toRef: number,
+    isCounted: number,
+    out: number,
+  ): number;
   listIds(fromRef: number, toRef: number, out: number): number;
   findRefs(ids: number, count: number): void;
   findLastSamples(ids: number, count: number): void;

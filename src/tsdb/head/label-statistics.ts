@@ -4,8 +4,8 @@ import { stringsOf } from "../../base/text-column.ts";
 import { inSteps, type Work } from "../../base/work.ts";
 import type { HeadKernel } from "../../kernel/host/head-kernel.ts";
 import type { HeadReader } from "../../kernel/host/head-reader.ts";
-import { type CompiledMatcher, compileMatcher } from "../../model/compiled-matcher.ts";
-import { isHiddenLabel, UNCOUNTED_PARTS } from "../../model/hidden-labels.ts";
+import type { CompiledMatcher } from "../../model/compiled-matcher.ts";
+import { isHiddenLabel } from "../../model/hidden-labels.ts";
 import type { Selectors } from "../../model/label-policy.ts";
 import type {
   LabelStatistic,
@@ -53,7 +53,7 @@ export function* labelStatistics(
   const totals = permitted
     ? yield* reader.extentOf(yield* permitted.toRefs())
     : yield* totalsOf(kernel);
-  let counted = yield* countedRefs(reader, activeSinceMs);
+  let counted = yield* reader.liveRefs(reader.refEnd, activeSinceMs, true);
   if (permitted) counted = yield* permitted.filter(counted, true);
   if (deleted.length > 0) {
     const deletions = deleted.map((one, at) => ({ ...one, matchers: sets[at] ?? [] }));
@@ -191,17 +191,9 @@ function* selectedSeries(
   if (activeSinceMs === undefined && reader.uncountedSeries === 0) {
     return isAll ? undefined : yield* RefSet.of(yield* selectRefs(reader, matchers));
   }
-  const active = yield* RefSet.of(yield* countedRefs(reader, activeSinceMs));
+  const active = yield* RefSet.of(yield* reader.liveRefs(reader.refEnd, activeSinceMs, true));
   if (isAll) return active;
   return yield* RefSet.of(yield* active.filter(yield* selectRefs(reader, matchers), true));
-}
-
-/** Revisions and OTLP starts belong to other series. */
-function* countedRefs(reader: HeadReader, activeSinceMs = -Infinity): Work<Uint32Array> {
-  const live = yield* reader.liveRefs(reader.refEnd, activeSinceMs);
-  if (reader.uncountedSeries === 0) return live;
-  const selectors = UNCOUNTED_PARTS.map((matcher) => [compileMatcher(matcher)]);
-  return yield* (yield* anyOf(reader, selectors)).filter(live, false);
 }
 
 function tooLarge(sizeMaxBytes: number): OpError {

@@ -21,7 +21,7 @@ export function census(since: i64, fromRef: u32, toRef: u32, out: usize): void {
   for (let ref = S.nextLive(fromRef, end); ref < end; ref = S.nextLive(ref + 1, end)) {
     const record = S.recordOf(ref);
     chunks += chunkCount(record);
-    if (load<i64>(record, S.LAST_TIME) < since || isUncounted(record)) continue;
+    if (load<i64>(record, S.LAST_TIME) < since || isUncounted(ref, record, since)) continue;
     active++;
     if (!endsInHistogram(record)) continue;
     histograms++;
@@ -32,6 +32,19 @@ export function census(since: i64, fromRef: u32, toRef: u32, out: usize): void {
   store<f64>(out, <f64>histograms, CENSUS_HISTOGRAMS);
   store<f64>(out, buckets, CENSUS_BUCKETS);
   store<f64>(out, <f64>chunks, CENSUS_CHUNKS);
+}
+
+/** Refs in [fromRef, toRef) of the series whose last in-order sample is not older than `since`, ascending, u32. */
+export function listActive(since: i64, fromRef: u32, toRef: u32, isCounted: bool, out: usize): u32 {
+  let active: u32 = 0;
+  const end = min<u32>(toRef, S.seriesEnd());
+  for (let ref = S.nextLive(fromRef, end); ref < end; ref = S.nextLive(ref + 1, end)) {
+    const record = S.recordOf(ref);
+    if (load<i64>(record, S.LAST_TIME) < since || (isCounted && isUncounted(ref, record, since))) continue;
+    store<u32>(out + (<usize>active << 2), ref);
+    active++;
+  }
+  return active;
 }
 
 /** Replaces `count` refs by three f64: their chunks, and their oldest and newest time. Without samples the oldest is the later one. */

@@ -55,8 +55,9 @@ function countedSeries(pair: i32): u32 {
   }
   const refs = refsAddress(pairRecord(pair) + POSTINGS);
   for (; scanned < count; scanned++) {
-    const record = tryRecord(load<u32>(refs + (<usize>scanned << 2)));
-    if (record != 0 && isUncounted(record)) scannedUncounted++;
+    const ref = load<u32>(refs + (<usize>scanned << 2));
+    const record = tryRecord(ref);
+    if (record != 0 && isUncounted(ref, record)) scannedUncounted++;
   }
   return count - scannedUncounted;
 }

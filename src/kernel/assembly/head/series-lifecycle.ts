@@ -58,7 +58,7 @@ export function createFromPairs(walId: u64, h1: u64, h2: u64, pairs: usize, pair
   store<u32>(record, <u32>pairs, S.PAIRS);
   store<u16>(record, <u16>pairCount, S.PAIR_COUNT);
   for (let i: u32 = 0; i < pairCount; i++) addPosting(load<u32>(pairs + (<usize>i << 2)), ref);
-  noteCreated(record);
+  noteCreated(ref, record);
   return ref;
 }
 
@@ -74,7 +74,7 @@ export function putSeriesHead(log: usize, record: usize): void {
 
 /** A series and everything it holds goes; its postings stay until `purgePostings`. */
 export function dropSeries(record: usize, ref: u32): void {
-  noteDropped(record);
+  noteDropped(ref, record);
   releaseOpen(record);
   releaseClosed(record);
   releaseLate(record);

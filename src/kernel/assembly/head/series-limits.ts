@@ -1,5 +1,5 @@
-/** Decides whether a push may create a series. Revisions and starts (hidden-parts.ts) need memory, but no place within the limits. */
-import { COUNTED, hasValuesOf, kindOfLabels, REVISION, seriesUncounted } from "./hidden-parts";
+/** Decides whether a push may create a series. Uncounted series (hidden-parts.ts) need memory, but no place within the limits. */
+import { hasValuesOf, kindOfLabels, REVISION, seriesUncounted } from "./hidden-parts";
 import { isMetricFull } from "./metric-limit";
 import * as S from "./series";
 
@@ -22,8 +22,7 @@ export function limitReached(labels: usize, labelsEnd: usize, seriesMax: u32): u
   if (fittingMax != 0 && S.seriesLive() >= fittingMax) return SERIES_LIMIT;
   const isFull = seriesMax != 0 && S.seriesLive() - (seriesUncounted() - uncountedBefore) >= seriesMax;
   if (!isFull && !isMetricFull(labels, labelsEnd)) return NO_LIMIT;
-  const kind = kindOfLabels(labels, labelsEnd);
   // Starts share the fate of their values, so that a refused series leaves nothing behind.
-  if (kind == REVISION || (kind != COUNTED && hasValuesOf(labels, labelsEnd))) return NO_LIMIT;
+  if (kindOfLabels(labels, labelsEnd) == REVISION || hasValuesOf(labels, labelsEnd)) return NO_LIMIT;
   return isFull ? SERIES_LIMIT : METRIC_LIMIT;
 }

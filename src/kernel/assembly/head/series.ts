@@ -12,7 +12,7 @@
  *     32  i64 last time delta        48  u8  trailing zeros of it
  *                                    49  u8  log2 of the open chunk's area
  *                                    50  u8  flags (bit 0 = live, bit 1 = has in-order samples, bit 2 = its shard is known,
- *                                            bits 3-5 = HISTOGRAM_FLAGS, bit 6 = has a zero at a start timestamp, bit 7 = has a hidden label)
+ *                                            bits 3-5 = HISTOGRAM_FLAGS, bit 6 = has a zero at a start timestamp, bit 7 = is a part)
  *                                    51  u8  low byte of the hash by which series are sharded
  *                                    52  u32 label pair ids address
  *     56  i64 open chunk min time    64  u16 label count
@@ -62,7 +62,8 @@ export const FLAG_HISTOGRAM: u32 = 8;
 export const FLAG_FLOAT_HISTOGRAM: u32 = 16;
 export const FLAG_END_PLANNED: u32 = 32;
 export const FLAG_HAS_ZEROS: u32 = 64;
-export const FLAG_HAS_HIDDEN_LABEL: u32 = 128;
+/** The series has a hidden label, or has had another form with one (hidden-parts.ts). */
+export const FLAG_IS_PART: u32 = 128;
 export const HISTOGRAM_FLAGS: u32 = FLAG_HISTOGRAM | FLAG_FLOAT_HISTOGRAM | FLAG_END_PLANNED;
 
 let directory: usize = 0;
@@ -337,16 +338,4 @@ function removeSlot(table: usize, mask: u32, h1: u64, ref: u32): void {
     next = (next + 1) & mask;
   }
   store<u64>(table + (<usize>hole << 3), 0);
-}
-
-/** Refs in [fromRef, toRef) of the series whose last in-order sample is not older than `since`, ascending, u32. */
-export function listActive(since: i64, fromRef: u32, toRef: u32, out: usize): u32 {
-  let active: u32 = 0;
-  const end = min<u32>(toRef, seriesEnd());
-  for (let ref = nextLive(fromRef, end); ref < end; ref = nextLive(ref + 1, end)) {
-    if (load<i64>(recordOf(ref), LAST_TIME) < since) continue;
-    store<u32>(out + (<usize>active << 2), ref);
-    active++;
-  }
-  return active;
 }
