@@ -75,7 +75,7 @@ test("remote read gives overlapping writers apart, and their histograms as count
   assert.equal(typeof last === "object" && last.resetHint, RESET_HINT.noReset);
 });
 
-test("a querier finds a lone delta at the edge of a window, and federates each writer [slow]", async () => {
+test("a querier finds a lone delta at the edge of a window, and federates it and each writer [slow]", async () => {
   const sourceOf = (nowMs: number): MemoryQueryable => {
     const now = (nowMs - T0_MS) / 1000;
     const gauges = [...cumulative(now - 120, 2, () => 30), ...cumulative(now - 130, 2, () => 12)];
@@ -94,12 +94,13 @@ test("a querier finds a lone delta at the edge of a window, and federates each w
   const { body } = await api.get(`query?query=increase(d[1m])&time=${nowMs / 1000}`);
   assert.equal(body.data.result[0]?.value[1], "1");
   const federated = await api.app.inject({
-    url: "/prometheus/federate?match[]=m",
+    url: "/prometheus/federate?match[]=m&match[]=d",
     headers: { "x-scope-orgid": "t" },
   });
   assert.deepEqual(
-    federated.body.split("\n").filter((line) => line.startsWith("m")),
+    federated.body.split("\n").filter((line) => /^[^#]/.test(line)),
     [
+      `d{job="shop",instance=""} 1 ${nowMs - 59_999}`,
       `m{job="shop",otel_start_time="${nowMs - 130_000}",instance=""} 12 ${nowMs - 10_000}`,
       `m{job="shop",otel_start_time="${nowMs - 120_000}",instance=""} 30 ${nowMs}`,
     ],
