@@ -15,8 +15,10 @@ import type { Logger } from "../base/logger.ts";
 import { unlessMissing } from "../base/own-files.ts";
 import { Serial } from "../base/serial.ts";
 import { inclusive, overlaps, type TimeRange } from "../base/time-range.ts";
+import { deletedRanges } from "../blocks/deletions/edge-points.ts";
 import { readShipped } from "../blocks/shipper.ts";
 import type { Matcher } from "../model/matchers.ts";
+import { storedRange } from "../model/point-times.ts";
 import { isCutFromHead } from "../replication/repair/repair-hint.ts";
 import type { Block } from "../tsdb/block/block.ts";
 import { CHUNKS_DIRECTORY, META_FILE, TOMBSTONES_FILE } from "../tsdb/block/block-files.ts";
@@ -336,13 +338,16 @@ export class LocalBlocks {
     let rangeCount = before?.rangeCount ?? 0;
     const selected: SelectedRange[] = [];
     const ids = new Set<string>();
-    for (const one of deleted.filter((range) => overlaps(inclusive(held.block.meta), range))) {
-      const refs = await held.block.refs(one.matchers);
-      if (refs.length === 0) continue;
-      rangeCount += refs.length;
-      if (rangeCount > rangesMax) return false;
-      selected.push({ refs, range: within(held.block.meta, one) });
-      ids.add(one.id);
+    const { block } = held;
+    const whole = inclusive(block.meta);
+    for (const one of deleted.filter((range) => overlaps(whole, storedRange(range)))) {
+      for (const { refs, range } of await deletedRanges(block, one.matchers, one)) {
+        if (refs.length === 0 || !overlaps(whole, range)) continue;
+        rangeCount += refs.length;
+        if (rangeCount > rangesMax) return false;
+        selected.push({ refs, range: within(block.meta, range) });
+        ids.add(one.id);
+      }
     }
     if (ids.size === 0) return true;
     const bytes = formatTombstones(StoredTombstones.of(selected).with(before));

@@ -19,6 +19,7 @@ import { ulidTimeMs } from "../base/ulid.ts";
 import { untilAborted } from "../base/until-aborted.ts";
 import type { BucketTrust } from "../blocks/bucket-trust.ts";
 import { type PastDeletion, readDeletionHistory } from "../blocks/deletions/deletions-store.ts";
+import { storedRange } from "../model/point-times.ts";
 import { NO_SERIES, visibleMatchers } from "../model/visible-matchers.ts";
 import type { Bucket } from "../objstore/bucket.ts";
 import { isBucketDown } from "../objstore/errors.ts";
@@ -211,7 +212,8 @@ export class LocalDeletions {
     // What this process has not read before has finished while it ran.
     const sinceMs = this.#current.has(tenant) ? -Infinity : this.#lastWriteMs;
     const ofHead = due.filter(
-      (one) => one.inForceUntilMs >= sinceMs && overlaps(one, { minTimeMs, maxTimeMs }),
+      (one) =>
+        one.inForceUntilMs >= sinceMs && overlaps(storedRange(one), { minTimeMs, maxTimeMs }),
     );
     // Once pushes are accepted, the head may have samples from after a finished request.
     const isDated = isStarting && this.#appliedTo(name).older_blocks === undefined;
@@ -230,7 +232,7 @@ export class LocalDeletions {
       const isProven = olderBlocks?.includes(block.ulid) !== false || this.#uncheckedMs(block.ulid);
       const [pending, finished]: [PastDeletion[], PastDeletion[]] = [[], []];
       for (const one of due) {
-        if (!overlaps(one, inclusive(block))) continue;
+        if (!overlaps(storedRange(one), inclusive(block))) continue;
         const isPending = one.inForceUntilMs === Infinity;
         if (!isPending && one.inForceUntilMs <= (writtenByMs ?? this.#lastWriteMs)) {
           if (this.#current.has(tenant)) unsure.push(one);

@@ -1,8 +1,14 @@
 /** Packs an OTLP point's start and end into the value of a start sample (docs/internals/formats/hidden-labels.md). */
+import type { TimeRange } from "../base/time-range.ts";
 import { OTLP_PART } from "./hidden-labels.ts";
 
 /** A point is stored up to this long before its end, so that points of one millisecond have different timestamps. */
 export const SHIFT_MS_MAX = 1_023;
+
+/** Returns the times at which the points that end in the range may be stored. */
+export function storedRange({ minTimeMs, maxTimeMs }: TimeRange): TimeRange {
+  return { minTimeMs: minTimeMs - SHIFT_MS_MAX, maxTimeMs };
+}
 
 export type StartsPart = typeof OTLP_PART.deltaStarts | typeof OTLP_PART.sharedStarts;
 

@@ -9,6 +9,7 @@ import { readWindowChunk } from "../../storage/window-chunk.ts";
 import { removedWindows } from "../../tsdb/downsample/window-extents.ts";
 import { withCutChunks } from "./cut-chunks.ts";
 import type { DeletedIntervals } from "./deleted-intervals.ts";
+import { EdgePoints } from "./edge-points.ts";
 import { spansLeft } from "./time-spans.ts";
 
 const STEP_SERIES = 256;
@@ -24,16 +25,22 @@ export function* withoutCuts(
   isFinest = false,
 ): Work<EncodedSeriesSet> {
   const cutsOf = new Map<number, readonly TimeRange[]>();
+  const points = new EdgePoints();
   yield* inSteps(set.seriesCount, STEP_SERIES, (from, to) => {
     for (let series = from; series < to; series++) {
       const spans = cuts.of(set, series);
-      if (spans.length > 0) cutsOf.set(series, spans);
+      if (spans.length === 0) continue;
+      cutsOf.set(series, spans);
+      points.note(set, series, spans);
     }
   });
   if (cutsOf.size === 0) return set;
   const kept = new KeptSeries(set);
   yield* inSteps(set.seriesCount, STEP_SERIES, (from, to) => {
-    for (let series = from; series < to; series++) kept.add(series, cutsOf.get(series) ?? []);
+    for (let series = from; series < to; series++) {
+      const spans = cutsOf.get(series);
+      kept.add(series, spans === undefined ? [] : points.stored(set, series, spans));
+    }
   });
   return yield* kept.finish(isFinest);
 }

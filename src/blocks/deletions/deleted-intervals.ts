@@ -2,11 +2,14 @@ import { overlaps, type TimeRange } from "../../base/time-range.ts";
 import { type CompiledMatcher, compileMatcher } from "../../model/compiled-matcher.ts";
 import { type Labels, labelValue } from "../../model/labels.ts";
 import type { Matcher } from "../../model/matchers.ts";
+import { storedRange } from "../../model/point-times.ts";
 import { NO_SERIES, visibleMatchers } from "../../model/visible-matchers.ts";
 import { parseSeriesSelector } from "../../promql/syntax/series-selector.ts";
 import type { EncodedSeriesSet } from "../../storage/encoded-series.ts";
 import { valueIn } from "../../storage/external-matchers.ts";
 import type { DeletedSeries } from "../../storage/label-statistics.ts";
+import type { Block } from "../../tsdb/block/block.ts";
+import { EdgePoints, eachPartAtEdges } from "./edge-points.ts";
 import type { SeriesDeletion } from "./series-deletions.ts";
 import { SeriesMatcher } from "./series-matcher.ts";
 
@@ -53,6 +56,7 @@ const NOTHING: readonly TimeRange[] = [];
 /** The time intervals that deletion requests remove from each series, like the tombstones of a Prometheus block. */
 export class DeletedIntervals {
   readonly #cuts: readonly Cut[];
+  #points: EdgePoints | undefined;
 
   constructor(deletions: readonly SeriesDeletion[], cuts?: readonly Cut[]) {
     this.#cuts =
@@ -75,7 +79,7 @@ export class DeletedIntervals {
 
   /** Those that touch a time. */
   within(range: TimeRange): DeletedIntervals {
-    const touching = this.#cuts.filter(({ span }) => overlaps(span, range));
+    const touching = this.#cuts.filter(({ span }) => overlaps(storedRange(span), range));
     return touching.length === this.#cuts.length ? this : new DeletedIntervals([], touching);
   }
 
@@ -88,7 +92,25 @@ export class DeletedIntervals {
     return new DeletedIntervals([], cuts);
   }
 
+  /** The result's `of` goes by the ends of the OTLP points in these blocks, and not by their timestamps. */
+  async byPointsOf(blocks: readonly Block[]): Promise<DeletedIntervals> {
+    const [exact, points] = [new DeletedIntervals([], this.#cuts), new EdgePoints()];
+    const spans = this.#cuts.map(({ span }) => span);
+    for (const block of blocks) {
+      await eachPartAtEdges(block, [], spans, (set, series) =>
+        points.note(set, series, this.#spansOf(set, series)),
+      );
+    }
+    exact.#points = points;
+    return exact;
+  }
+
   of(set: EncodedSeriesSet, series: number): readonly TimeRange[] {
+    const spans = this.#spansOf(set, series);
+    return spans.length > 0 && this.#points ? this.#points.stored(set, series, spans) : spans;
+  }
+
+  #spansOf(set: EncodedSeriesSet, series: number): readonly TimeRange[] {
     let found = NOTHING;
     for (const { span, selector } of this.#cuts) {
       if (selector.selects(set, series)) found = [...found, span];

@@ -112,6 +112,7 @@ async function run(files: FileSystem, task: Task, conflicts: ValueConflicts): Pr
     }
     checkKinds(task, blocks);
     const edits = editsFor(blocks[0] as Block, task.edits, task.range);
+    await edits.readPointsOf(blocks);
     return await (task.lossless === true ? copy : merge)(files, task, blocks, edits, conflicts);
   } finally {
     for (const local of open) await local.close();
@@ -215,6 +216,7 @@ async function containedCopies(
       let older: LocalBlock | undefined;
       try {
         older = await openLocalBlock(files, directory, { symbolBytesMax });
+        await excused.readPointsOf([older.block]);
         if (await containsCopy(made.block, older.block, excused)) contained.push(ulid);
       } catch (error) {
         // It is kept, and the new copy is still good.

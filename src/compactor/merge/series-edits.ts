@@ -5,6 +5,7 @@ import {
   SeriesSelector,
 } from "../../blocks/deletions/deleted-intervals.ts";
 import { CHUNK_ENCODING, type EncodedSeriesSet } from "../../storage/encoded-series.ts";
+import type { Block } from "../../tsdb/block/block.ts";
 import type { BlockEdits } from "../plan/edits.ts";
 import type { SeriesCursor } from "./series-cursor.ts";
 
@@ -14,7 +15,7 @@ const EVERYTHING: readonly TimeRange[] = [
 
 /** What is left out of the blocks that a job writes. */
 export class SeriesEdits {
-  readonly #deletions: DeletedIntervals;
+  #deletions: DeletedIntervals;
   readonly #rules: readonly {
     readonly hasExpired: boolean;
     readonly selector: SeriesSelector;
@@ -35,6 +36,11 @@ export class SeriesEdits {
       selector: new SeriesSelector(selector, labels),
     }));
     this.#othersExpired = expiry?.othersExpired ?? false;
+  }
+
+  /** Call this with the blocks that are edited, before the first `cutsOf`. */
+  async readPointsOf(blocks: readonly Block[]): Promise<void> {
+    this.#deletions = await this.#deletions.byPointsOf(blocks);
   }
 
   get areNone(): boolean {

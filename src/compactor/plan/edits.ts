@@ -4,6 +4,7 @@
  */
 import { type BlockRange, inclusive, overlaps, type TimeRange } from "../../base/time-range.ts";
 import type { SeriesDeletion } from "../../blocks/deletions/series-deletions.ts";
+import { storedRange } from "../../model/point-times.ts";
 import type { AppliedEdits, BlockMeta, SeriesExpiry } from "../../tsdb/block/block-meta.ts";
 import { expiryId, isWithin, type Retention, seriesExpiry } from "./expiry.ts";
 import { hasBeenThrough } from "./hints.ts";
@@ -44,7 +45,7 @@ export function isPending(block: BlockMeta, policy: DeletionPolicy, nowMs: numbe
 }
 
 export function isTouchedBy(block: BlockRange, deletion: TimeRange): boolean {
-  return overlaps(inclusive(block), deletion);
+  return overlaps(inclusive(block), storedRange(deletion));
 }
 
 /** What the block loses if it is written with these edits. */

@@ -87,7 +87,7 @@ export class SeriesExport {
     onProgress: OnProgress,
   ): Promise<void> {
     const { labels: external } = chosen.block;
-    const cuts = this.#selection.cuts.inBlockWith(external);
+    const cuts = await this.#selection.cuts.inBlockWith(external).byPointsOf([block]);
     const labels = new LabelWriter(external);
     const refs = await block.refs(matchers);
     let done = 0;
