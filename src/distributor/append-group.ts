@@ -47,7 +47,7 @@ export function appendGroup(
   );
 }
 
-/** After an HA failover, a taken timestamp means that the other replica has sent the same point. */
+/** A flagged group has no start samples, because each replica of an HA pair stores its own. */
 function appendPaired(
   intake: Appended,
   group: RowGroup,

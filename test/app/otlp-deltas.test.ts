@@ -206,15 +206,17 @@ test("points that find no free timestamp are reported [slow]", async () => {
   assert.match(text, new RegExp(`"rejectedDataPoints":"${1100 - (await total("c"))}".*duplicate`));
 });
 
-test("the standby of an HA pair adds nothing [slow]", async () => {
+test("the second replica of an HA pair adds only the deltas that the first lacks [slow]", async () => {
   const { send, sum, samples } = await setUp({ acceptHaSamples: true });
   const from = (replica: string, step: number): Promise<string> =>
     send(sum(step, 1, { attributes: attributes({ cluster: "x", __replica__: replica }) }));
   for (const step of [97, 99]) {
     assert.equal(await from("a", step), "200");
-    assert.equal(await from("b", step - 1), "200");
+    assert.equal(await from("b", step - 0.5), "200");
   }
   assert.equal(await samples("c"), "970=1 990=1");
+  assert.equal(await from("b", 100), "200");
+  assert.equal(await samples("c"), "970=1 990=1 1000=1");
 });
 
 test("a request that failed at any step counts once when it comes again [slow]", async (t) => {

@@ -93,8 +93,10 @@ export function readStored(stored: StoredPoints, source: SampleSource, range: Ti
  * or has a point of its own that covers some of the same time.
  */
 function withHolesFilled(taken: readonly Point[], next: readonly Point[], nearMs: number): Point[] {
-  const own = without(taken, next);
-  const added = without(next, taken).filter(({ startMs = -Infinity, endMs }) => {
+  // Of several points with the same times, the value says which one a replica lacks.
+  const [mine, theirs] = [without(taken, next, valueKey), without(next, taken, valueKey)];
+  const own = without(mine, theirs, timesKey);
+  const added = without(theirs, mine, timesKey).filter(({ startMs = -Infinity, endMs }) => {
     const { from, to } = endingIn(own, Math.max(startMs, endMs - nearMs), endMs + nearMs / 2);
     for (let i = from; i < to; i++) if ((own[i]!.startMs ?? -Infinity) < endMs) return false;
     return true;
@@ -102,13 +104,22 @@ function withHolesFilled(taken: readonly Point[], next: readonly Point[], nearMs
   return [...taken, ...added].sort(comparePoints);
 }
 
-/** Each of `others` removes one point with its times. */
-function without(points: readonly Point[], others: readonly Point[]): Point[] {
+function valueKey(point: Point): string {
+  return `${timesKey(point)} ${point.value}`;
+}
+
+/** Each of `others` removes one point with its key. */
+function without(
+  points: readonly Point[],
+  others: readonly Point[],
+  keyOf: (point: Point) => string,
+): Point[] {
   const counts = new Map<string, number>();
-  for (const key of others.map(timesKey)) counts.set(key, (counts.get(key) ?? 0) + 1);
+  for (const key of others.map(keyOf)) counts.set(key, (counts.get(key) ?? 0) + 1);
   return points.filter((point) => {
-    const count = counts.get(timesKey(point)) ?? 0;
-    if (count > 0) counts.set(timesKey(point), count - 1);
+    const key = keyOf(point);
+    const count = counts.get(key) ?? 0;
+    if (count > 0) counts.set(key, count - 1);
     return count === 0;
   });
 }

@@ -65,6 +65,10 @@ export let haReplicaLength: u32 = 0;
 /** The slot of the `__otlp__` label that was taken out of the series just checked. Its name length is 0 if there was none. */
 const otlpSlot = memory.data(16, 16);
 
+/** These are the bytes of "__replica__", by which reads deduplicate without any setting. The zeros are slack for `writeBytes`. */
+const READ_REPLICA = memory.data<u8>([95, 95, 114, 101, 112, 108, 105, 99, 97, 95, 95, 0, 0, 0, 0, 0]);
+const READ_REPLICA_LENGTH: u32 = 11;
+
 let characterClasses: usize = 0;
 const CLASS_NAME_START: u8 = 1;
 const CLASS_NAME: u8 = 2;
@@ -331,6 +335,23 @@ function takeOtlpPart(): void {
   }
 }
 
+/**
+ * Only their starts and values tell which OTLP points both replicas have sent, so each replica stores its own and the reader decides.
+ * The label returns after relabelling, which would otherwise merge the two. Returns the bytes that it adds.
+ */
+function restoreReplica(): u32 {
+  const slot = reserve(labelSlots, labelCount * LABEL_SLOT_BYTES, (labelCount + 2) * LABEL_SLOT_BYTES) + <usize>labelCount * LABEL_SLOT_BYTES;
+  store<u32>(slot, <u32>READ_REPLICA);
+  store<u32>(slot, READ_REPLICA_LENGTH, 4);
+  store<u32>(slot, <u32>haReplica, 8);
+  store<u32>(slot, haReplicaLength, 12);
+  labelCount++;
+  const bytes = haReplicaLength + 32;
+  haClusterLength = 0;
+  haReplicaLength = 0;
+  return bytes;
+}
+
 /** Tells whether the label fields are those of a "-starts" series. */
 export function areStarts(at: usize, length: u32): bool {
   if (decodeLabels(at, at + length) < 0) return false;
@@ -474,9 +495,10 @@ export function canonicalise(
       decodeLabels(addressOf(relabelled), addressOf(relabelled) + length);
     }
   }
-  const slots = addressOf(labelSlots);
-  code = checkSeries(slots, utf8Names, labelsMax, infoLabelsMax);
+  code = checkSeries(addressOf(labelSlots), utf8Names, labelsMax, infoLabelsMax);
   if (code != SERIES_VALID) return code;
+  if (haClusterLength != 0 && load<u32>(otlpSlot, 4) != 0) length += restoreReplica();
+  const slots = addressOf(labelSlots);
   if (!isSorted(slots, labelCount)) sortSlots(slots, labelCount);
   code = checkLabels(slots, utf8Names, nameMax, valueMax);
   if (code != SERIES_VALID) return code;
