@@ -12,6 +12,7 @@ import { sendToLocal, sendToReplicas } from "../replication/push/exemplars-metad
 import { RingWriters } from "../replication/ring-writers.ts";
 import type { WritersSource } from "../rpc/writers.ts";
 import { localWriters } from "../write/local-writers.ts";
+import { wireKeptRows } from "./kept-rows.ts";
 import { membership } from "./membership.ts";
 import { type Module, moduleOf } from "./module.ts";
 import { distributorOptions } from "./options.ts";
@@ -122,6 +123,7 @@ export const distributorModule = module(
     const fitting = Math.floor((share * (machine.memoryBytes ?? Infinity)) / KNOWN_SERIES_BYTES);
     const options = { ...configured, knownSeriesMax: Math.min(configured.knownSeriesMax, fitting) };
     const origins = wireOrigins(context, parts, options);
+    const successor = wireKeptRows(context, parts, options);
     const part = new Distributor(options, {
       ...machine,
       logger: machine.logger.child({ component: "distributor" }),
@@ -154,12 +156,14 @@ export const distributorModule = module(
         part.start();
         origins.start();
         otlp.start();
+        successor.start(part);
       },
       stop: async () => {
         await otlp.stop();
-        await origins.stop();
         part.stop();
-        await part.drain();
+        await part.drain(successor);
+        await successor.stop();
+        await origins.stop();
       },
     };
   },

@@ -5,6 +5,7 @@ import { EwmaRate } from "../base/ewma-rate.ts";
 import { answerFor } from "../http/errors.ts";
 import type { ExtraLabels } from "../kernel/host/extra-labels.ts";
 import type { IntakeFormat } from "../kernel/host/intake-layout.ts";
+import type { HandedRows, RowKeeper } from "../rpc/calls/kept-rows.ts";
 import type { OriginJudge } from "../rpc/calls/origins.ts";
 import { mayGetRoom, type RejectedSamples, type SeriesBatch } from "../rpc/ingester.ts";
 import { type Appender, FINAL_REFUSALS } from "../write/appender.ts";
@@ -424,8 +425,13 @@ export class Distributor {
   }
 
   /** Before a shutdown, while the ingesters can still be reached. */
-  async drain(): Promise<void> {
-    await this.#standbys?.drain();
+  async drain(successor?: RowKeeper): Promise<void> {
+    await this.#standbys?.drain(successor);
+  }
+
+  /** Takes the kept rows of a distributor that stops. */
+  async keep(tenant: string, handed: HandedRows): Promise<boolean> {
+    return this.#standbys?.adopt(tenant, this.#deps.limits.forTenant(tenant), handed) ?? false;
   }
 
   #tick(): void {

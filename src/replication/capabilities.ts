@@ -7,6 +7,8 @@ const OF_PREVIOUS_RELEASE = ["suspend", "lossless", "policy"];
 
 /** Those that the previous release lacks. Never reuse a name. Every heartbeat carries the list, so keep names short. */
 const CAPABILITIES = [
+  // Takes the kept rows of HA standbys from a distributor that stops.
+  "kept",
   // Judges the origins of relabelled series.
   "origins",
   // Stores OTLP points with start samples, and takes their claims.

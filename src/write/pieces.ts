@@ -66,7 +66,12 @@ export function wholeBytesMax({ frameBytesMax }: Options): number {
   return Math.min(WHOLE_BYTES_MAX, frameBytesMax);
 }
 
-export function isLarge(rows: WriteBatch, counts: IntakeRows["counts"], options: Options): boolean {
+export type PushSize = Pick<
+  IntakeRows["counts"],
+  "decodedBytes" | "labelBytes" | "series" | "samples" | "histograms"
+>;
+
+export function isLarge(rows: WriteBatch, counts: PushSize, options: Options): boolean {
   const { decodedBytes, series, samples, histograms } = counts;
   // In remote write 2.0 the labels may be far larger than the body.
   const content = Math.max(decodedBytes, counts.labelBytes + (rows.histograms?.bytes.length ?? 0));

@@ -155,6 +155,13 @@ test("a distributor that stops stores a standby's next sample if the elected rep
   assert.deepEqual(await pair.seconds(), [...every(15, 0, 45), 58]);
 });
 
+test("the last distributor to stop stores a standby's sample without which a failover would leave a hole", async () => {
+  await using pair = await started();
+  await pair.play(scrapes("a", every(15, 0, 45)), scrapes("b", every(15, 13, 58)));
+  await pair.drain(pair.all[0]);
+  assert.deepEqual(await pair.seconds(), [...every(15, 0, 45), 58]);
+});
+
 test("without memory a standby is told to retry, until the elected replica has passed its samples", async () => {
   const memory = new ProcessMemory(1024 * MIB);
   await using pair = await started({ memory });

@@ -231,6 +231,21 @@ const OTLP: Example[] = [
   ],
 ];
 
+const keptRows = {
+  pair: { cluster: "c", replica: "b" },
+  ageMs: 1,
+  tokens: [2],
+  merges: { origins: [3], rules: ["drop_labels"] },
+  rows: {
+    seriesCount: 1,
+    ids: new Uint8Array(16).fill(4),
+    sampleOffsets: Uint32Array.of(0, 1),
+    timestampsMs: BigInt64Array.of(5n),
+    values: Float64Array.of(6),
+    labels: { bytes: Uint8Array.of(1, 97, 1, 98), offsets: Uint32Array.of(0, 4) },
+  },
+};
+
 const marker = { id: [1, 2, 3, 4], timeMs: 5 };
 const MARKERS: readonly Example[] = [
   [
@@ -270,4 +285,5 @@ export const EXAMPLES = {
   FLUSH: [["flush", [["t"]], undefined]] as Example[],
   MARKERS,
   ARRIVALS,
+  KEPT_ROWS: [["keep", ["t", keptRows], true]] as Example[],
 };

@@ -19,6 +19,7 @@ import {
   sidecarExemplarRoutes,
 } from "../../src/rpc/calls/exemplars-metadata.ts";
 import { FLUSH_CALLS } from "../../src/rpc/calls/flush.ts";
+import { keptRowCalls } from "../../src/rpc/calls/kept-rows.ts";
 import { MARKER_CALLS } from "../../src/rpc/calls/markers.ts";
 import { originCalls } from "../../src/rpc/calls/origins.ts";
 import { otlpCalls } from "../../src/rpc/calls/otlp.ts";
@@ -110,6 +111,7 @@ const SERVICES: Record<keyof typeof EXAMPLES, Service> = {
   FLUSH: plain(FLUSH_CALLS),
   MARKERS: plain(MARKER_CALLS),
   ARRIVALS: plain(ARRIVAL_CALLS),
+  KEPT_ROWS: plain(keptRowCalls(7_000)),
 };
 
 /** Forwards connections to the port, and keeps what passes. */

@@ -1,5 +1,7 @@
 /** What becomes of the rows that a distributor has kept of a standby's push (docs/internals/formats/ha-replica.md#kept-pushes). */
+import { must } from "../../base/assert.ts";
 import { ASKS_HOLE_MS } from "../../kernel/layout/writers.ts";
+import type { HandedRows } from "../../rpc/calls/kept-rows.ts";
 import type { Writers, WritersSource } from "../../rpc/writers.ts";
 import { mergesOf, type WriteBatch } from "../../write/batch.ts";
 import { idsOf, selectBytes, subset } from "../../write/rows.ts";
@@ -14,7 +16,7 @@ export interface Check {
   readonly ageMs: number;
   /** The standby's newest sample time, if it is taking series over or the distributor is stopping. Infinity: it is elected. */
   readonly reachedMs: number;
-  /** No check follows. */
+  /** No check follows, neither here nor in another distributor. */
   readonly isLast: boolean;
 }
 
@@ -52,6 +54,9 @@ function keptFate(timeMs: number, check: Check, writers: Writers, at: number): K
   if (check.isLast && silentMs >= SILENT_SPACINGS * intervalMs(writers, at)) return "missed";
   // By then the standby's next pushes have taken the series over, unless it has stopped too.
   if (!check.isLast && silentMs < 2 * silentAfterMs) return "open";
+  // The other replica's next scrape may never come, and without this sample the series would have a hole then.
+  if (check.isLast)
+    return timeMs - storedMs > intervalMs(writers, at, 0) / 2 ? "missed" : "covered";
   // Within an interval, the other replica's last sample stands for the same scrape.
   return timeMs - storedMs >= intervalMs(writers, at) ? "missed" : "covered";
 }
@@ -80,6 +85,23 @@ export function detached(batch: WriteBatch, rows: Uint32Array): WriteBatch {
       ),
     sampleOffsets: new Uint32Array(seriesCount + 1).map((_, at) => at),
     ...withLabels(selectBytes(batch.labelsOf(rows), rowOf)),
+  };
+}
+
+/** The batch is detached. */
+export function handedOf(batch: WriteBatch): Omit<HandedRows, "pair" | "ageMs"> {
+  const { tokens, merges } = batch;
+  const origins = merges && { origins: [...merges.origins], rules: [...merges.rules] };
+  return { rows: batch, tokens: [...tokens], merges: origins };
+}
+
+export function batchOfHanded(tenant: string, { rows, tokens, merges }: HandedRows): WriteBatch {
+  return {
+    ...rows,
+    tenant,
+    tokens: Uint32Array.from(tokens),
+    merges: merges && { ...merges, origins: Uint32Array.from(merges.origins) },
+    ...withLabels(must(rows.labels, "handed rows have labels")),
   };
 }
 

@@ -8,16 +8,19 @@ import { errorMessage, OpError } from "../../base/errors.ts";
 import type { Logger } from "../../base/logger.ts";
 import { type Holding, ProcessMemory } from "../../base/process-memory.ts";
 import type { HaPair } from "../../kernel/host/ha-pairs.ts";
+import type { Limits } from "../../model/limits.ts";
+import type { HandedRows, RowKeeper } from "../../rpc/calls/kept-rows.ts";
 import type { WritersSource } from "../../rpc/writers.ts";
 import { sizeBytesOf, type WriteBatch } from "../../write/batch.ts";
+import type { PushSize } from "../../write/pieces.ts";
 import type { TenantCounts } from "../metrics.ts";
-import type { DecodedPush, Intake, IntakeReport } from "../push-result.ts";
+import type { DecodedPush, Intake } from "../push-result.ts";
 import type { HaTracker } from "./ha-tracker.ts";
-import { checkRows, detached } from "./kept-rows.ts";
+import { batchOfHanded, checkRows, detached, handedOf } from "./kept-rows.ts";
 import { replicaHash } from "./row-fates.ts";
 
 export interface StandbyPush extends Pick<DecodedPush, "tenant" | "limits" | "batch" | "budget"> {
-  readonly report: Pick<IntakeReport, "counts">;
+  readonly report: { readonly counts: PushSize };
 }
 
 export interface StandbyPushesDependencies {
@@ -60,7 +63,7 @@ interface TakeOver {
   isOver: boolean;
 }
 
-type Occasion = "due" | "take-over" | "stop";
+type Occasion = "due" | "take-over" | "stop" | "last";
 
 /** Of the process's memory, for all standbys. */
 const MEMORY_SHARE = 1 / 8;
@@ -72,6 +75,7 @@ const REFUSAL_MS_MAX = 2 * 60_000;
 const KEPT_MS_MAX = 20 * 60_000;
 /** A push waits this long for earlier ones, which are stored as late samples after that. It also spaces long passes. */
 const TAKE_OVER_MS_MAX = 2000;
+/** Passing rows to another distributor gets half of this. */
 const DRAIN_MS_MAX = 10_000;
 const LOOKUPS_AT_ONCE = 16;
 /** When at most this share of a push's rows is left, they are copied, and the rest is freed. */
@@ -143,11 +147,54 @@ export class StandbyPushes {
       if (standby.pass === undefined) void this.#settle(standby, "due");
   }
 
-  /** Stores what has been missed so far, and keeps nothing from now on. */
-  async drain(): Promise<void> {
+  /** Takes the rows of a distributor that stops. Returns false if there is no room. */
+  adopt(tenant: string, limits: Limits, handed: HandedRows): boolean {
+    if (this.#isStopped) throw new OpError("stopping", "the distributor is stopping");
+    const batch = batchOfHanded(tenant, handed);
+    const push = { tenant, limits, batch, report: { counts: sizeOf(batch) }, budget: undefined };
+    const arrivedMs = this.#deps.clock.monotonicMs() - handed.ageMs;
+    const [rows, dueMs] = [batch.tokens.map((_, row) => row), nextCheckMs(push, arrivedMs)];
+    const holding = this.#memory.hold("standby-pushes", tenant);
+    const kept = { push, rows, arrivedMs, dueMs, holding };
+    if (!this.#reserve(holding, bytesOf(kept))) return false;
+    this.#standbyOf(tenant, handed.pair).kept.add(kept);
+    return true;
+  }
+
+  /** Stores what has been missed so far, passes the open rows on, and keeps nothing from now on. */
+  async drain(successor: RowKeeper | undefined): Promise<void> {
+    const { clock } = this.#deps;
     this.#isStopped = true;
-    const passes = Array.from(this.#standbys.values(), (one) => this.#settle(one, "stop"));
-    await within(this.#deps.clock, DRAIN_MS_MAX, Promise.all(passes));
+    const untilMs = clock.monotonicMs() + DRAIN_MS_MAX / 2;
+    const passes = Array.from(this.#standbys.values(), async (one) => {
+      await this.#settle(one, "stop");
+      if (successor !== undefined) await this.#handOver(one, successor, untilMs);
+      await this.#settle(one, "last");
+    });
+    await within(clock, DRAIN_MS_MAX, Promise.all(passes));
+  }
+
+  async #handOver(standby: Standby, successor: RowKeeper, untilMs: number): Promise<void> {
+    const { clock, logger } = this.#deps;
+    const { tenant, pair } = standby;
+    const pass = async (kept: Kept): Promise<boolean> => {
+      try {
+        const rows = handedOf(detached(kept.push.batch, kept.rows));
+        const ageMs = clock.monotonicMs() - kept.arrivedMs;
+        if (!(await successor.keep(tenant, { pair, ageMs, ...rows }))) return false;
+      } catch (error) {
+        const fields = { tenant, error: errorMessage(error) };
+        logger.info(fields, "could not pass the kept samples of an HA standby on");
+        return false;
+      }
+      this.#advance(standby, kept, new Uint32Array(0));
+      return true;
+    };
+    const all = [...standby.kept];
+    for (let at = 0; at < all.length && clock.monotonicMs() < untilMs; at += LOOKUPS_AT_ONCE) {
+      const taken = await Promise.all(all.slice(at, at + LOOKUPS_AT_ONCE).map(pass));
+      if (!taken.includes(true)) return;
+    }
   }
 
   #reserve(holding: Holding, bytes: number): boolean {
@@ -189,7 +236,7 @@ export class StandbyPushes {
         failoverTimeoutMs: push.limits.haTrackerFailoverTimeoutMs,
         ageMs: nowMs - arrivedMs,
         reachedMs: isElected ? Infinity : occasion === "due" ? -Infinity : standby.reachedMs,
-        isLast: occasion === "stop",
+        isLast: occasion === "last",
       };
       return await checkRows(push.batch, rows, check, writers);
     };
@@ -261,10 +308,14 @@ function samplesIn({ sampleOffsets }: WriteBatch, rows: Uint32Array): number {
 /** Throws an OpError if the labels cannot be decoded now. */
 function copyOf(push: StandbyPush, rows: Uint32Array): StandbyPush {
   const batch = detached(push.batch, rows);
-  const labelBytes = batch.labels?.bytes.length ?? 0;
-  const [series, samples] = [batch.seriesCount, batch.values.length];
-  const counts = { ...push.report.counts, decodedBytes: 0, labelBytes, series, samples };
-  return { ...push, batch, report: { counts } };
+  return { ...push, batch, report: { counts: sizeOf(batch) } };
+}
+
+/** The batch is detached. */
+function sizeOf({ seriesCount, labels, histograms }: WriteBatch): PushSize {
+  const labelBytes = labels?.bytes.length ?? 0;
+  const [floats, others] = histograms === undefined ? [seriesCount, 0] : [0, seriesCount];
+  return { decodedBytes: 0, labelBytes, series: seriesCount, samples: floats, histograms: others };
 }
 
 /** False if that is not possible now. */
