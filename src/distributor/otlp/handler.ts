@@ -10,6 +10,7 @@ import type { PushOutcome } from "../push-outcome.ts";
 import { errorOf } from "../routes.ts";
 import { expectedBytes } from "./decompress.ts";
 import type { FormerSeries } from "./former-series.ts";
+import type { GainedAttributes } from "./gained-attributes.ts";
 import { lossOf } from "./loss.ts";
 import type { NewCounters } from "./new-counters.ts";
 import type { OtlpBody, OtlpOptions, OtlpReceiver, Rules } from "./receiver.ts";
@@ -45,6 +46,7 @@ interface Stages {
   readonly receiver: OtlpReceiver;
   readonly newCounters: NewCounters;
   readonly formerSeries: FormerSeries;
+  readonly gainedAttributes: GainedAttributes;
 }
 
 /** Of a decompressed body's size: the allowance that it usually needs. */
@@ -88,22 +90,25 @@ export class OtlpHandler {
   }
 
   async #load(): Promise<Stages> {
-    const [{ OtlpReceiver }, { NewCounters }, { FormerSeries }] = await Promise.all([
-      import("./receiver.ts"),
-      import("./new-counters.ts"),
-      import("./former-series.ts"),
-    ]);
+    const [{ OtlpReceiver }, { NewCounters }, { FormerSeries }, { GainedAttributes }] =
+      await Promise.all([
+        import("./receiver.ts"),
+        import("./new-counters.ts"),
+        import("./former-series.ts"),
+        import("./gained-attributes.ts"),
+      ]);
     const { pause, clock } = this.#deps;
     return {
       receiver: new OtlpReceiver(this.#options, pause),
       newCounters: new NewCounters(this.#deps),
       formerSeries: new FormerSeries(this.#deps, () => clock.monotonicMs() - this.#formerMs),
+      gainedAttributes: new GainedAttributes(this.#deps),
     };
   }
 
   /** Translates the request again where stored samples decide about its zeros, which is rare. */
   async #translate(
-    { receiver, newCounters, formerSeries }: Stages,
+    { receiver, newCounters, formerSeries, gainedAttributes }: Stages,
     body: OtlpBody,
     allowance: Allowance,
   ): Promise<Translation> {
@@ -123,6 +128,8 @@ export class OtlpHandler {
     const zerosMs = await newCounters.zerosMs(body, first.exports, list);
     const former = await formerSeries.ends(body, first.exports, list);
     for (const point of former?.continued ?? []) zerosMs.set(point, 0);
+    for (const point of await gainedAttributes.continued(body, first.exports, list))
+      zerosMs.set(point, 0);
     const translation = zerosMs.size === 0 ? first : await translate({ zerosMs });
     if (!former?.markers.length) return translation;
     return { ...translation, body: Buffer.concat([translation.body, former.markers]) };

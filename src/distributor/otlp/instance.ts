@@ -8,6 +8,8 @@ export interface DerivedInstance {
   /** Release 0.5.0 gave the resource this name (former-series.ts). */
   readonly formerName: () => string;
   readonly isRenamed: boolean;
+  /** The resource had one of these names if a Collector has only just added some of its attributes (gained-attributes.ts). */
+  readonly earlierNames: () => readonly string[];
   /** No other process sends this resource. */
   readonly namesProcess: boolean;
   readonly isFromSdk: boolean;
@@ -23,6 +25,21 @@ const SURROUNDINGS = /^(k8s\.cluster\.name|deployment\.environment(\.name)?)$/;
 /** These describe a pod, container or process. A volume is a part of its pod that has metrics of its own. */
 const DESCRIBES =
   /^(k8s\.(?!volume\.)|(cloud|container|deployment|faas|host|os|process|service)\.)/;
+
+/** Each matches attributes that a Collector adds together, once it has looked them up. */
+const GAINED = [
+  /^k8s\.namespace\./,
+  /^k8s\.container\./,
+  /^k8s\.cluster\./,
+  /^k8s\.(?!cluster\.|pod\.name$)/,
+  /^k8s\.(?!cluster\.|pod\.uid$)/,
+  /^k8s\.(?!cluster\.)/,
+  /^k8s\./,
+  /^k8s\.(?!cluster\.)|^container\./,
+  /^container\./,
+  /^deployment\./,
+  /^(cloud|host|os)\./,
+];
 
 /** Attributes that are `promoted` to labels keep resources apart by themselves. `isReplicaKey` finds those that name an HA replica. */
 export function deriveInstance(
@@ -52,8 +69,14 @@ export function deriveInstance(
     !isNamed || SURROUNDINGS.test(key) || (!isFromSdk && !DESCRIBES.test(key));
   const identifying = [...rest].filter(([key]) => identifies(key) && !isReplicaKey(key));
   const shown = joined(":", place, pid);
+  const name = shown + suffixOf(identifying);
+  const nameWithout = (gained: RegExp): string => {
+    const kept = new Map(attributes.entries().filter(([key]) => !gained.test(key)));
+    return kept.size < attributes.size ? deriveInstance(kept, promoted, isReplicaKey).name : name;
+  };
   return {
-    name: shown + suffixOf(identifying),
+    name,
+    earlierNames: () => [...new Set(GAINED.map(nameWithout))].filter((one) => one !== name),
     formerName: () => shown + suffixOf([...rest]),
     isRenamed: identifying.length < rest.size,
     namesProcess,

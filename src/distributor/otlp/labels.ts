@@ -150,6 +150,11 @@ export class LabelTranslator {
     );
   }
 
+  /** It is undefined if the resource has an instance id, or gets no `instance`. */
+  get derived(): DerivedInstance | undefined {
+    return this.#derived;
+  }
+
   /** Whether no other process sends the resource. */
   get namesProcess(): boolean {
     return this.#hasInstanceId || this.#derived?.namesProcess === true;

@@ -8,6 +8,7 @@ import { type ProtoWriter, varintSize } from "../../wire/otlp/proto-writer.ts";
 import type { MetricKind } from "../../wire/otlp/request.ts";
 import { writeExemplar } from "./exemplars.ts";
 import { writeCustomBuckets, writeExponential } from "./histograms.ts";
+import type { DerivedInstance } from "./instance.ts";
 import { CACHE_ENTRIES_MAX, type LabelTranslator } from "./labels.ts";
 import { boundText } from "./names.ts";
 import type { Placement } from "./placement.ts";
@@ -46,6 +47,8 @@ export interface ListedSeries {
   readonly startMs: number;
   readonly timeMs: number;
   readonly isOldCounter: boolean;
+  /** Only a total that counts from zero at its start has this. */
+  readonly derived?: DerivedInstance | undefined;
 }
 
 type Suffix = "" | "_sum" | "_count" | "_bucket";

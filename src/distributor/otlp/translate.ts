@@ -51,6 +51,8 @@ export interface ResourceExport {
   readonly startsMs: readonly number[];
   /** Some counter has a start that is probably that of its process. */
   readonly hasOldCounters: boolean;
+  /** Some counter gets a zero at its start, and other attributes might have given it another `instance`. */
+  readonly hasDerivedZeros: boolean;
   readonly isRenamed: boolean;
 }
 
@@ -273,6 +275,7 @@ class Translator {
     }
     own.seriesCount += series.seriesCount - countBefore;
     own.hasOldCounters ||= ageMs > RECENT_START_MS;
+    own.hasDerivedZeros ||= zeroMs > 0 && Boolean(this.#labels.derived?.name);
     const isNewStart = point.startMs > 0 && point.startMs !== own.startsMs.at(-1);
     if (isNewStart && !family.isPlainDelta) own.startsMs.push(point.startMs);
   }
@@ -301,10 +304,12 @@ class Translator {
     if (lists === "counted" && isDelta && !family.isPlainDelta) return;
     if (lists === "former")
       this.#labels.setFormerStart(isDelta || family.kind === "gauge" ? 0 : point.startMs);
-    const isOldCounter = this.#counterAgeMs(family, point, source) > RECENT_START_MS;
+    const ageMs = this.#counterAgeMs(family, point, source);
+    const isOldCounter = ageMs > RECENT_START_MS;
+    const derived = ageMs >= 0 && !isDelta ? this.#labels.derived : undefined;
     const { startMs, timeMs } = point;
     this.#series.onSeries = (labels) =>
-      this.#addListed({ labels, point: this.#points, startMs, timeMs, isOldCounter });
+      this.#addListed({ labels, point: this.#points, startMs, timeMs, isOldCounter, derived });
     const isShared = this.#labels.isShared && lists === "counted" && !isDelta;
     this.#series.write(family, point, { part: isShared ? OTLP_PART.shared : undefined, zeroMs: 0 });
     this.#out.length = 0;
@@ -448,8 +453,13 @@ class Translator {
   }
 }
 
-function newExport(): { seriesCount: number; startsMs: number[]; hasOldCounters: boolean } {
-  return { seriesCount: 0, startsMs: [], hasOldCounters: false };
+function newExport(): {
+  seriesCount: number;
+  startsMs: number[];
+  hasOldCounters: boolean;
+  hasDerivedZeros: boolean;
+} {
+  return { seriesCount: 0, startsMs: [], hasOldCounters: false, hasDerivedZeros: false };
 }
 
 /** It has the point's buckets, with nothing in them. */
