@@ -1,0 +1,95 @@
+/** OTLP results stay exact while a resource changes its attributes, or an HA pair its replica. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { attributes, CUMULATIVE, DELTA, resourceMetrics } from "../../e2e/harness/otlp.ts";
+import { at, MINUTE_MS, setUp, sum } from "./otlp-sdk-fixture.ts";
+
+const SDK = { "service.name": "shop", "telemetry.sdk.name": "opentelemetry" };
+const POD = { "k8s.pod.name": "p" };
+const NAMESPACE = { "k8s.namespace.name": "n" };
+const LOOKED_UP = { ...POD, ...NAMESPACE, "k8s.deployment.name": "d" };
+
+for (const [label, limits] of [
+  ["__replica__", {}],
+  ["peer", { haReplicaLabel: "peer", dropLabels: ["__replica__"] }],
+] as const) {
+  test(`an HA pair with ${label} counts each delta of one millisecond once across a failover [slow]`, async (t) => {
+    const { post, wait, values } = await setUp(t, 25, limits);
+    // The first replica dies within the third minute's export, and is back for the last.
+    const ofFirst = [[1, 2, 4], [1, 2, 4], [4], [], [], [1, 2, 4]];
+    for (const delivered of ofFirst) {
+      wait(MINUTE_MS);
+      for (const [replica, counts] of [
+        ["a", delivered],
+        ["b", [1, 2, 4]],
+      ] as const) {
+        const pair = attributes({ cluster: "c", [label]: replica });
+        const point = { ...at(Date.now() - MINUTE_MS), attributes: pair };
+        const metrics = counts.map((asInt) => sum(DELTA, { ...point, asInt }));
+        if (metrics.length > 0) assert.equal(await post(resourceMetrics(SDK, metrics)), "200");
+      }
+    }
+    assert.deepEqual(await values("count_over_time(m[1h])"), [18]);
+    assert.deepEqual(await values("increase(m[1h])"), [42]);
+  });
+}
+
+test("a process that gains a part of its instance in its first minutes does not count twice [slow]", async (t) => {
+  const { post, wait, values } = await setUp(t);
+  const pid = { "process.pid": "1" };
+  const changes = Object.entries({
+    namespace: [POD, NAMESPACE],
+    pid: [{ ...POD, ...pid }, NAMESPACE],
+    container: [LOOKED_UP, { "k8s.container.name": "c" }],
+    cluster: [LOOKED_UP, { "k8s.cluster.name": "eu" }],
+    pod: [{ "host.name": "p", ...pid }, LOOKED_UP],
+    bare: [{}, LOOKED_UP],
+  });
+  const startMs = Date.now();
+  for (let minute = 1; minute <= 8; minute++) {
+    wait(MINUTE_MS);
+    const metrics = [sum(CUMULATIVE, { ...at(startMs), asInt: 60 * minute })];
+    const all = changes.map(([job, [own, gained]]) =>
+      resourceMetrics({ ...SDK, "service.name": job, ...own, ...(minute > 2 && gained) }, metrics),
+    );
+    for (let attempt = 0; attempt < 2; attempt++) assert.equal(await post(...all), "200");
+  }
+  for (const [job] of changes) {
+    const counted = await values(`round(sum(increase(m{job="${job}"}[1h])))`);
+    assert.deepEqual(counted, [480], job);
+  }
+});
+
+test("a pod's first export counts beside a pod of its name in another namespace, and after one without [slow]", async (t) => {
+  const { post, wait, values } = await setUp(t);
+  const send = (resource: object, startMs: number): Promise<string> =>
+    post(resourceMetrics({ ...SDK, ...resource }, [sum(CUMULATIVE, { ...at(startMs), asInt: 5 })]));
+  await send(POD, Date.now() - MINUTE_MS);
+  wait(2 * MINUTE_MS);
+  for (const name of ["a", "b"])
+    await send({ ...POD, "k8s.namespace.name": name }, Date.now() - MINUTE_MS);
+  assert.deepEqual(await values('increase(m{instance=~"[ab].p"}[1h])'), [5, 5]);
+});
+
+test("a join with target_info takes the newest description of a pod [slow]", async (t) => {
+  const { post, wait, values } = await setUp(t);
+  const startMs = Date.now();
+  const join = "m * on (job, instance) group_left (service_version) target_info";
+  for (const [minute, version] of ["", "1", "2", "1", ""].entries()) {
+    wait(MINUTE_MS);
+    const resource = { ...SDK, ...POD, ...(version !== "" && { "service.version": version }) };
+    await post(resourceMetrics(resource, [sum(CUMULATIVE, { ...at(startMs), asInt: minute })]));
+    assert.deepEqual(await values(join), [minute]);
+    const labelled = `(${join}) and on (service_version) label_replace(vector(1), "service_version", "${version}", "", "")`;
+    assert.deepEqual(await values(labelled), [minute]);
+  }
+  assert.deepEqual(await values(`sum_over_time(sum(${join})[5m:1m])`, MINUTE_MS - 1), [10]);
+  // These may be two targets.
+  for (const team of ["a", "b"]) {
+    wait(1000);
+    await post(
+      resourceMetrics({ ...SDK, ...POD, team }, [sum(DELTA, { ...at(0), asInt: 1 }, "n")]),
+    );
+  }
+  await assert.rejects(values(join), /found duplicate series/);
+});
