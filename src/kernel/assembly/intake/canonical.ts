@@ -17,6 +17,7 @@ import { addressOf, capacityOf, newBuffer, reserve, SLACK_BYTES } from "../base/
 import { isHiddenLabel, isOtlpLabel, isStartsPart } from "../base/hidden-labels";
 import { isUtf8 } from "../base/utf8";
 import { extraBytes, setExtraLabels } from "./extra-labels";
+import { isLegacyLabelName, isLegacyMetricName, prepareLegacyNames } from "./legacy-names";
 import { addToOrigin, beginOrigin } from "./origins";
 import { hasOtlpParts } from "./otlp-parts";
 import { relabelled, relabels, relabelSeries } from "./relabel";
@@ -69,27 +70,10 @@ const otlpSlot = memory.data(16, 16);
 const READ_REPLICA = memory.data<u8>([95, 95, 114, 101, 112, 108, 105, 99, 97, 95, 95, 0, 0, 0, 0, 0]);
 const READ_REPLICA_LENGTH: u32 = 11;
 
-let characterClasses: usize = 0;
-const CLASS_NAME_START: u8 = 1;
-const CLASS_NAME: u8 = 2;
-const CLASS_METRIC_START: u8 = 4;
-const CLASS_METRIC: u8 = 8;
-
 export function prepareCanonical(): void {
   labelSlots = newBuffer();
   canonical = newBuffer();
-  const at = reserve(newBuffer(), 0, 256);
-  memory.fill(at, 0, 256);
-  for (let c: u32 = 0; c < 256; c++) {
-    const letter = ((c | 32) >= 97 && (c | 32) <= 122) || c == 95;
-    const digit = c >= 48 && c <= 57;
-    let bits: u8 = 0;
-    if (letter) bits = CLASS_NAME_START | CLASS_NAME | CLASS_METRIC_START | CLASS_METRIC;
-    if (digit) bits = CLASS_NAME | CLASS_METRIC;
-    if (c == 58) bits = CLASS_METRIC_START | CLASS_METRIC;
-    store<u8>(at + c, bits);
-  }
-  characterClasses = at;
+  prepareLegacyNames();
 }
 
 /** Value of the varint that `readVarint` read. */
@@ -246,16 +230,6 @@ function sortSlots(slots: usize, count: u32): void {
   }
 }
 
-function isName(at: usize, length: u32, start: u8, rest: u8): bool {
-  if (length == 0) return false;
-  const classes = characterClasses;
-  if ((load<u8>(classes + load<u8>(at)) & start) == 0) return false;
-  for (let i: u32 = 1; i < length; i++) {
-    if ((load<u8>(classes + load<u8>(at + i)) & rest) == 0) return false;
-  }
-  return true;
-}
-
 // @ts-ignore: decorator
 @inline
 function isMetricLabel(slot: usize): bool {
@@ -391,7 +365,7 @@ function checkSeries(
   const valueLength = load<u32>(metric, 12);
   const valid = utf8Names
     ? isUtf8(value, valueLength)
-    : isName(value, valueLength, CLASS_METRIC_START, CLASS_METRIC);
+    : isLegacyMetricName(value, valueLength);
   if (!valid) return METRIC_NAME_INVALID;
   if (labelCount > min<u32>(labelsMax, LABELS_HARD_MAX)) {
     if (!isInfoMetric(metric)) return TOO_MANY_LABELS;
@@ -412,7 +386,7 @@ function checkLabels(slots: usize, utf8Names: bool, nameMax: u32, valueMax: u32)
     const valueLength = load<u32>(slot, 12);
     const valid = utf8Names
       ? nameLength > 0 && isUtf8(name, nameLength)
-      : isName(name, nameLength, CLASS_NAME_START, CLASS_NAME);
+      : isLegacyLabelName(name, nameLength);
     if (!valid) return LABEL_NAME_INVALID;
     if (isHiddenLabel(name, nameLength)) return LABEL_HIDDEN;
     if (nameLength > nameMax) return LABEL_NAME_TOO_LONG;
