@@ -5,6 +5,7 @@ import { OpError } from "../../../base/errors.ts";
 import type { TimeRange } from "../../../base/time-range.ts";
 import { secondText } from "../../../base/time-text.ts";
 import { externalLabels } from "../../../blocks/own-labels.ts";
+import { Block } from "../../../tsdb/block/block.ts";
 import { formatNumberOf } from "../../../ui/format.ts";
 import { CommandError, type CommandMachine, type ExitCode } from "../../command.ts";
 import { harmless, tableLines } from "../table.ts";
@@ -78,7 +79,6 @@ export class Importer {
   readonly #limits: TenantLimits | undefined;
 
   static async run(job: ImportJob, machine: CommandMachine): Promise<ExitCode> {
-    mustHaveRemovedLabels(job);
     // The sizes of the source's files are fixed by now, so no sample in them should be later.
     const nowMs = machine.clock.nowMs() + 1;
     const { queries, limits } = await connect(job, machine);
@@ -216,6 +216,7 @@ export class Importer {
       const lines = corrupt.map((text) => `corrupt block ${harmless(text)}\n`).join("");
       throw new Refusal(`${lines}Nothing was uploaded. To import the rest, pass --skip-corrupt.`);
     }
+    await refuseOwnLabels(this.#job, this.#verified.keys());
     for (const text of corrupt) this.#verdict.lose(`Left out the corrupt block ${harmless(text)}`);
     for (const [block, { samples }] of this.#verified) this.#countDeleted(block, samples);
     for (const source of heads) {
@@ -390,16 +391,20 @@ export class Importer {
   }
 }
 
-/** The series of a directory keep their own labels, so such a flag would do nothing. */
-function mustHaveRemovedLabels({ sources, removedLabels, configuredLabels }: ImportJob): void {
-  const ofBlocks = sources
-    .flatMap(({ blocks }) => blocks)
-    .flatMap(({ meta }) => Object.keys(externalLabels(meta)));
-  const [name] = removedLabels.difference(configuredLabels).difference(new Set(ofBlocks));
-  if (name === undefined) return;
-  throw new CommandError(
-    `--external-label=${name}= removes nothing: neither --prometheus-config nor a block has this external label, and the series of a directory keep their own labels`,
-  );
+/** The series of a directory keep their own labels, so a flag that means one of those would do nothing. */
+async function refuseOwnLabels(job: ImportJob, blocks: Iterable<SourceBlock>): Promise<void> {
+  const names = [...job.removedLabels.difference(job.configuredLabels)];
+  for (const block of blocks) {
+    const external = externalLabels(block.meta);
+    const others = names.filter((name) => !Object.hasOwn(external, name));
+    if (others.length === 0) continue;
+    const own = (await Block.open(block)).header.postings.names();
+    const name = others.find((one) => own.includes(one));
+    if (name === undefined) continue;
+    throw new CommandError(
+      `--external-label=${name}= cannot remove that label, because the series of ${harmless(block.directory)} have it themselves. Nothing was uploaded.`,
+    );
+  }
 }
 
 function totalBytes(blocks: readonly SourceBlock[], heads: readonly SourceHead[]): number {

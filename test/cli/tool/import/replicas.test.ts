@@ -71,13 +71,17 @@ test("a pair whose labels are in its blocks, as with Thanos, is refused", async 
   await assertRefused(rig, "data", "--external-label=replica=x");
 });
 
-test("an empty value removes a block's external label, and is refused if there is none", async () => {
+test("an empty value removes a block's external label, and is refused for a label of its series", async () => {
   const { rig, first } = await thanosPair("replica");
-  const unknown = await rig.run(first, "--external-label=zone=");
-  assert.deepEqual([unknown.code, /zone= removes nothing/.test(unknown.text)], [2, true]);
+  const zoned = await rig.block(3, [[{ __name__: "m", zone: "a" }, scrapes(4)]]);
+  const own = await rig.run(zoned, "--external-label=zone=");
+  assert.deepEqual([own.code, /zone= cannot remove that label/.test(own.text)], [2, true]);
   const hidden = await rig.run(first, "--external-label=__otlp__=deltas");
   assert.deepEqual([hidden.code, /__otlp__ is reserved/.test(hidden.text)], [2, true]);
-  assert.equal((await rig.run(first, "--external-label=replica=")).code, 0);
+  assert.equal(
+    (await rig.run(first, "--external-label=replica=", "--external-label=zone=")).code,
+    0,
+  );
   assert.deepEqual(Object.keys((await rig.stored()).series), ["__name__=m,cluster=c"]);
 });
 
