@@ -157,13 +157,14 @@ export class Importer {
     }
     const all = this.#job.sources.flatMap(({ blocks }) => blocks);
     const endMs = this.#limits === undefined ? -Infinity : expiryMs(this.#limits, this.#nowMs);
+    const leaveOut = (directory: string): void =>
+      this.#verdict.lose(
+        `${directory} is left out: downsampled blocks cannot be uploaded, but muninn tool export converts them.`,
+      );
+    for (const { copies } of this.#job.sources) if (copies !== undefined) leaveOut(copies);
     const wanted = all.filter(({ directory, meta }) => {
       const isRaw = (meta.thanos?.resolutionMs ?? 0) === 0;
-      if (!isRaw) {
-        this.#verdict.lose(
-          `${directory} is left out: downsampled blocks cannot be uploaded, but muninn tool export converts them.`,
-        );
-      }
+      if (!isRaw) leaveOut(directory);
       if (!isRaw || meta.maxTimeMs >= endMs) return isRaw;
       this.#verdict.add({ source: meta.stats.numSamples, expired: meta.stats.numSamples });
       return false;

@@ -6,7 +6,7 @@ import { basename, dirname, join } from "node:path";
 import type { ByteSource } from "../../../base/byte-source.ts";
 import { CorruptionError, errorMessage } from "../../../base/errors.ts";
 import type { FileHandle, FileSystem } from "../../../base/file-system.ts";
-import { isUlid } from "../../../blocks/layout.ts";
+import { downsampledFolder, isUlid } from "../../../blocks/layout.ts";
 import type { BlockFiles } from "../../../tsdb/block/block.ts";
 import {
   CHUNKS_DIRECTORY,
@@ -45,6 +45,8 @@ export interface Source {
   readonly blocks: readonly SourceBlock[];
   /** For each block that cannot be opened, its directory and the reason. */
   readonly damaged: readonly string[];
+  /** A tenant's folder of a bucket may have days only in these blocks, which are not opened. */
+  readonly copies: string | undefined;
   readonly head: SourceHead | undefined;
   close(): Promise<void>;
 }
@@ -132,7 +134,16 @@ class Opener {
     const isAgent = !names.some((name) => name === "chunks_head" || name === "wbl" || isUlid(name));
     const hasLogs = wal.length + wbl.length > 0;
     const head = hasLogs ? { directory, wal, wbl, checkpointLength, isAgent, blocks } : undefined;
-    return { blocks, damaged, head, close: () => this.close() };
+    const folder = downsampledFolder(directory);
+    const hasCopies =
+      names.includes(basename(folder)) && (await this.#files.list(folder)).some(isUlid);
+    return {
+      blocks,
+      damaged,
+      copies: hasCopies ? folder : undefined,
+      head,
+      close: () => this.close(),
+    };
   }
 
   async #openFile(path: string): Promise<ByteSource> {

@@ -94,6 +94,13 @@ remote_write: [{url: x, write_relabel_configs: [{action: drop}]}]`,
   });
 });
 
+test("an import of a tenant's folder fails if it leaves out downsampled/", async () => {
+  const rig = await rigWithBlocks();
+  await rig.write("data/downsampled/01HZZZZZZZZZZZZZZZZZZZZZZ9/meta.json", "{}");
+  const { code, text } = await rig.run("data");
+  assert.deepEqual([code, /data\/downsampled is left out.*export/.test(text)], [1, true]);
+});
+
 test("a repeat sends no file, and an interrupted import resumes after its last block", async () => {
   const rig = await rigWithBlocks();
   let starts = 0;
