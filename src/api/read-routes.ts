@@ -13,12 +13,14 @@ import type { RemoteReadService } from "../query/service.ts";
 import type { WindowedQuery } from "../query/window.ts";
 import {
   decodeReadRequest,
+  PARTS_PARAMETER,
   READ_CONTENT_TYPE,
   type ReadQuestion,
   type ReadRequest,
 } from "../wire/remote-read.ts";
 import type { ApiRoute } from "./api-route.ts";
 import type { ApiDependencies } from "./dependencies.ts";
+import { optionalBoolean } from "./parameters.ts";
 import { replicaLabelsOf } from "./query-routes.ts";
 
 /** A request holds only matchers. */
@@ -52,9 +54,10 @@ export function readRoutes({ reader, admission }: ReadRouteDependencies): readon
           await inTurn(call.budget, () => admission.checkBlocked(tenant, query));
         }
         const replicaLabels = replicaLabelsOf(call.parameters);
+        const showsParts = optionalBoolean(call.parameters, PARTS_PARAMETER);
         const { format, bytes } = await reader.read(
           tenant,
-          { ...request, policy, replicaLabels },
+          { ...request, policy, replicaLabels, showsParts },
           signal,
           stats,
         );

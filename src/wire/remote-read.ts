@@ -47,7 +47,12 @@ export interface ReadRequest {
   readonly policy?: LabelPolicy | undefined;
   /** Nor is this. It overrides the tenant's replica labels; empty: no deduplication. */
   readonly replicaLabels?: readonly string[] | undefined;
+  /** Nor is this. It asks for the parts of OTLP series as they are stored, which another Muninn can import. */
+  readonly showsParts?: boolean | undefined;
 }
+
+/** With the value `true`, this parameter of the URL sets `showsParts`. Other servers ignore it. */
+export const PARTS_PARAMETER = "otlp_parts";
 
 export const READ_CONTENT_TYPE = "application/x-streamed-protobuf";
 

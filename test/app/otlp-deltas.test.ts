@@ -1,5 +1,6 @@
 /** OTLP deltas through a whole process, with its real ingester and queries. */
 import assert from "node:assert/strict";
+import { Readable } from "node:stream";
 import { test } from "node:test";
 import {
   attributes,
@@ -11,8 +12,12 @@ import {
 } from "../../e2e/harness/otlp.ts";
 import { must } from "../../src/base/assert.ts";
 import { OpError } from "../../src/base/errors.ts";
+import { RemoteRead } from "../../src/cli/tool/import/url/remote-read.ts";
+import { SourceClient } from "../../src/cli/tool/import/url/source-client.ts";
 import { defaultConfig } from "../../src/config/defaults.ts";
+import { labelValue } from "../../src/model/labels.ts";
 import type { Limits } from "../../src/model/limits.ts";
+import type { HttpRequest } from "../../src/sys/http-client.ts";
 import { MemoryFileSystem } from "../testkit/memory-file-system.ts";
 import { TestClock } from "../testkit/test-clock.ts";
 import { during, newApp } from "./app-fixture.ts";
@@ -95,6 +100,31 @@ async function setUp(changes: Partial<Limits> = {}) {
         .map(([time, value]) => `${Math.round(time - firstMs / 1000)}=${value}`)
         .join(" ");
     },
+    /** Reads as an import does, and returns each series' hidden label. */
+    importedParts: async (): Promise<string[]> => {
+      const request = async ({ url, bytes, consume }: HttpRequest) => {
+        const sent = {
+          method: "POST",
+          url,
+          payload: Buffer.from(bytes!),
+          headers: { "x-scope-orgid": "t" },
+        } as const;
+        const { statusCode, rawPayload, headers } = await during(
+          clock,
+          running.server.app.inject(sent),
+        );
+        await consume!(Readable.from([rawPayload]), String(headers["content-type"]));
+        return { status: statusCode, body: "" };
+      };
+      const source = new RemoteRead(new SourceClient("/prometheus/api/v1/read", "t", { request }));
+      const matchers = [{ type: "=", name: "__name__", value: "c" } as const];
+      const parts: string[] = [];
+      await source.read({ minTimeMs: firstMs, maxTimeMs: clock.nowMs(), matchers }, async (all) => {
+        for (const { labels } of all) parts.push(labelValue(labels, "__otlp__"));
+        return true;
+      });
+      return parts;
+    },
     flush: async () => {
       const url = "/ingester/flush?wait=true";
       const { statusCode } = await during(
@@ -109,6 +139,12 @@ async function setUp(changes: Partial<Limits> = {}) {
     },
   };
 }
+
+test("an import reads deltas with their hidden label and starts, and not as plain samples", async () => {
+  const { send, sum, importedParts } = await setUp();
+  for (const step of [1, 2]) assert.equal(await send(sum(step, 5)), "200");
+  assert.deepEqual(await importedParts(), ["delta-starts", "deltas"]);
+});
 
 test("each delta is one sample, and a retry counts once: at once, concurrently and after later ones", async () => {
   const { send, sum, samples, post, clock } = await setUp();

@@ -15,6 +15,7 @@ export interface Part {
   readonly minTimeMs: number;
   readonly maxTimeMs: number;
   readonly replicaLabels?: readonly string[];
+  readonly showsParts?: boolean | undefined;
 }
 
 /** All samples of a series of the set between two times, inclusive. */

@@ -46,6 +46,8 @@ export interface ReadPart {
   readonly maxTimeMs: number;
   /** Series that differ only in these are returned as one. */
   readonly replicaLabels?: readonly string[];
+  /** The parts of OTLP series stay apart, with their hidden label. */
+  readonly showsParts?: boolean | undefined;
 }
 
 export type ReadJobResult =

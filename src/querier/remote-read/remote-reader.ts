@@ -93,7 +93,7 @@ export class RemoteReader {
     // The choice of a replica needs more than the newest samples.
     if (request.exposition && before.length === 0 && replicaLabels.length > 0)
       parts = await read(replicaLabels);
-    return parts.map((part) => ({ ...part, replicaLabels }));
+    return parts.map((part) => ({ ...part, replicaLabels, showsParts: request.showsParts }));
   }
 
   async #fetch(

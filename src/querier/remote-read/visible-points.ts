@@ -46,7 +46,7 @@ export function visibleSeries(
 ): EncodedSeriesSet {
   const { set, replicaLabels = [], minTimeMs } = part;
   const merged = withMergedReplicas(part, isInstant, (series) => onDecode([series], 0));
-  if (!hasLabelOf(set, [OTLP_LABEL])) return merged;
+  if (part.showsParts || !hasLabelOf(set, [OTLP_LABEL])) return merged;
   const plain = new SetReader(set, undefined, part);
   // Its series have the same numbers as those of `merged`.
   const all = replicaLabels.length === 0 ? plain : new ReplicaReader(plain, replicaLabels, NEAR_MS);

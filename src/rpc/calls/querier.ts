@@ -106,6 +106,7 @@ const readRequest = z.object({
     z.object({ minTimeMs: z.number(), maxTimeMs: z.number(), matchers: z.array(matcher) }),
   ),
   acceptedTypes: z.array(z.number()),
+  showsParts: z.boolean().optional(),
   replicaLabels: texts.optional(),
   policy: labelPolicy.optional(),
   exposition: z

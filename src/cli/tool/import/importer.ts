@@ -22,6 +22,7 @@ import { connect } from "./destination.ts";
 import { dryUploads } from "./dry-uploads.ts";
 import type { ExternalLabels, LabelFlags } from "./external-labels.ts";
 import { OverlappingBlocks, overlappingRuns } from "./overlapping-blocks.ts";
+import { probesToResume } from "./probes.ts";
 import { Progress } from "./progress.ts";
 import type { QueryClient } from "./query-client.ts";
 import { refuseReplicas, type SourcePart } from "./replica-check.ts";
@@ -386,7 +387,7 @@ export class Importer {
       ? {
           lastUlid,
           tally,
-          probes: probes.filter(({ times }, at) => times.length === 0 || at === probes.length - 1),
+          probes: probesToResume(probes),
         }
       : undefined;
   }

@@ -21,6 +21,11 @@ export interface Probe {
   readonly values: readonly string[];
 }
 
+/** A resumed import reads one chunk back, and must still know the metrics with hidden labels. */
+export function probesToResume(probes: readonly Probe[]): Probe[] {
+  return probes.filter(({ times }, at) => times.length === 0 || at === probes.length - 1);
+}
+
 /** Takes a few series of each batch, and one for each chunk encoding. */
 export class ProbePicker {
   readonly #codec = new SampleCodec();

@@ -9,6 +9,7 @@ import type { TimeRange } from "../../../../base/time-range.ts";
 import {
   decodeReadFrame,
   encodeReadRequest,
+  PARTS_PARAMETER,
   READ_CONTENT_TYPE,
   RESPONSE_TYPES,
   type ReadQuestion,
@@ -53,7 +54,7 @@ export class RemoteRead implements Protocol {
     const questions = sentinel === undefined ? [question] : [question, sentinel];
     const types = [RESPONSE_TYPES.streamedXorChunks, RESPONSE_TYPES.samples];
     const bytes = snappy.compress(encodeReadRequest(questions, types));
-    await this.#client.stream({ method: "POST", headers: HEADERS, bytes }, async (body, type) => {
+    const consume = async (body: AsyncIterable<Uint8Array>, type: string): Promise<void> => {
       if (!type.startsWith(READ_CONTENT_TYPE)) await readSamples(body, type, onSeries);
       else if (sentinel === undefined) this.#sentinel = await sentinelOf(question, body);
       else if (!(await readUntilSentinel(body, onSeries))) {
@@ -61,7 +62,10 @@ export class RemoteRead implements Protocol {
         this.#sentinel = undefined;
         throw incomplete("the stream ends early");
       }
-    });
+    };
+    // Otherwise Muninn returns OTLP deltas as plain samples, whose rate would be wrong.
+    const search = `?${PARTS_PARAMETER}=true`;
+    await this.#client.stream({ method: "POST", headers: HEADERS, bytes }, consume, search);
     if (sentinel === undefined && this.#sentinel !== undefined) await this.read(question, onSeries);
   }
 }

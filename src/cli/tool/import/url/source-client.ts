@@ -51,9 +51,13 @@ export class SourceClient {
   }
 
   /** Rejects with what `consume` throws, or with a CommandError. */
-  async stream(call: Call, consume: NonNullable<HttpRequest["consume"]>): Promise<void> {
+  async stream(
+    call: Call,
+    consume: NonNullable<HttpRequest["consume"]>,
+    search = "",
+  ): Promise<void> {
     let thrown: { readonly error: unknown } | undefined;
-    const answer = await this.#send(this.url, {
+    const answer = await this.#send(this.url + search, {
       ...call,
       consume: (body, contentType) =>
         consume(withFailures(body), contentType).catch((error: unknown) => {

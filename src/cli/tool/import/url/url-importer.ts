@@ -8,6 +8,7 @@ import type { SeriesTimes } from "../block-lookup.ts";
 import { connect, type Destination } from "../destination.ts";
 import { dryUploads } from "../dry-uploads.ts";
 import type { ImportJob } from "../importer.ts";
+import { probesToResume } from "../probes.ts";
 import { Progress } from "../progress.ts";
 import { refuseStoredReplica, withExternal } from "../replica-check.ts";
 import { ResumeFile } from "../resume-file.ts";
@@ -206,7 +207,8 @@ export class UrlImporter {
       return undefined;
     const { tally, probes, repeated = 0 } = finished;
     // The URL may lead to another server by now, as a forwarded port does.
-    if (probes[0] !== undefined && !(await this.#reader.has(probes[0]))) return undefined;
+    const probe = probes.find(({ times }) => times.length > 0);
+    if (probe !== undefined && !(await this.#reader.has(probe))) return undefined;
     this.#machine.err(`Resuming: ${secondText(day.minTimeMs).slice(0, 10)} is done.`);
     this.#verdict.add({ ...tally, uploaded: 0, present: tally.uploaded + tally.present }, probes);
     this.#verdict.skip(REPEATED, repeated);
@@ -240,7 +242,12 @@ export class UrlImporter {
         0;
     if (lastUlid !== undefined && isFinal && !this.#job.isDryRun) {
       const { repeated } = counts;
-      await this.#resume.add(keyOf(day), { lastUlid, tally, probes: probes.slice(-1), repeated });
+      await this.#resume.add(keyOf(day), {
+        lastUlid,
+        tally,
+        probes: probesToResume(probes),
+        repeated,
+      });
     }
     return tally.source;
   }
