@@ -47,7 +47,8 @@ function refusedSamples(
   batch: WriteBatch,
   deletions: readonly SeriesDeletion[],
 ): { readonly rejected: readonly RejectedSamples[]; readonly isRefused?: Uint8Array } {
-  const { sampleOffsets, timestampsMs, histograms } = batch;
+  const { sampleOffsets, histograms } = batch;
+  const timestampsMs = deletedBy(batch);
   const rejected: RejectedSamples[] = [];
   let isRefused: Uint8Array | undefined;
   // Each row is decoded once, however many requests there are.
@@ -82,6 +83,15 @@ function refusedSamples(
     });
   }
   return isRefused === undefined ? { rejected } : { rejected, isRefused };
+}
+
+/** Returns the time by which a deletion takes each sample. For an OTLP point that is its end. */
+function deletedBy({ sampleOffsets, timestampsMs, pointEndsMs }: WriteBatch): BigInt64Array {
+  if (pointEndsMs === undefined) return timestampsMs;
+  const timesMs = timestampsMs.slice();
+  for (const [row, endMs] of pointEndsMs.entries())
+    if (endMs !== 0n) timesMs.fill(endMs, sampleOffsets[row], sampleOffsets[row + 1]);
+  return timesMs;
 }
 
 function labelsOfRows(batch: WriteBatch): Labels[] {

@@ -51,6 +51,12 @@ export function packTimes(part: StartsPart, storedMs: number, point: PointTimes)
   return bits.getFloat64(0);
 }
 
+/** Returns the end of a start sample's point. */
+export function endOf(storedMs: number, value: number): number {
+  bits.setFloat64(0, value);
+  return storedMs + (bits.getUint32(4) & SHIFT_MS_MAX);
+}
+
 /** The tag that it returns includes the shift, so it differs between all points of a series that have one end. */
 export function unpackTimes(part: StartsPart, storedMs: number, value: number): PointTimes {
   bits.setFloat64(0, value);

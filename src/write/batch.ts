@@ -17,6 +17,8 @@ export interface WriteBatch extends SeriesBatch {
   readonly origin?: SampleOrigin;
   /** It is absent if neither relabelling nor `extra_label` can have merged its series. */
   readonly merges?: MergeCheck | undefined;
+  /** Both rows of an OTLP point have its end here, since it may be stored earlier. Other rows have 0. */
+  readonly pointEndsMs?: BigInt64Array | undefined;
 }
 
 export interface MergeCheck {
@@ -46,12 +48,20 @@ export function selectRows(batch: WriteBatch, rows: Uint32Array): WriteBatch {
     isFailover: batch.isFailover,
     tokens: rows.map((row) => batch.tokens[row] ?? 0),
     merges: mergesOf(batch, rows),
+    pointEndsMs: pointEndsOf(batch, rows),
     labelsOf: (wanted) => batch.labelsOf(wanted.map((row) => rows[row] ?? 0)),
   };
 }
 
 export function mergesOf({ merges }: WriteBatch, rows: Uint32Array): MergeCheck | undefined {
   return merges && { ...merges, origins: rows.map((row) => merges.origins[row] ?? 0) };
+}
+
+export function pointEndsOf(
+  { pointEndsMs }: WriteBatch,
+  rows: Uint32Array,
+): BigInt64Array | undefined {
+  return pointEndsMs && BigInt64Array.from(rows, (row) => pointEndsMs[row] ?? 0n);
 }
 
 export function withLabels(batch: WriteBatch, rows: Uint32Array): SeriesBatch {

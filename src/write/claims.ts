@@ -2,7 +2,7 @@
  * Gives each OTLP point of a series a timestamp of its own. Its start sample goes first and claims the timestamp, and moves on while
  * another point has it. The value follows where the claim has won (docs/internals/decisions/0053-otlp-points-as-sent.md).
  */
-import { moved } from "../model/point-times.ts";
+import { endOf, moved } from "../model/point-times.ts";
 import { mayGetRoom, type RejectedSamples, type SeriesBatch } from "../rpc/ingester.ts";
 import type { Appender } from "./appender.ts";
 import type { WriteBatch } from "./batch.ts";
@@ -49,7 +49,8 @@ export async function appendAtFreeTimes(
   append: AppendRows,
 ): Promise<Rejections> {
   const rows = kept ?? sent.tokens.map((_, row) => row);
-  const batch = { ...sent, timestampsMs: sent.timestampsMs.slice(), values: sent.values.slice() };
+  const [timestampsMs, values] = [sent.timestampsMs.slice(), sent.values.slice()];
+  const batch = { ...sent, timestampsMs, values, pointEndsMs: new BigInt64Array(sent.seriesCount) };
   const refused: RejectedSamples[] = [];
   // The decoder may have rejected a value, and its start sample is then of no use.
   let open = rows.filter(
@@ -59,6 +60,11 @@ export async function appendAtFreeTimes(
       startRows[row - 1] === 0 &&
       sent.tokens[row - 1] === sent.tokens[row],
   );
+  for (const row of open) {
+    const at = sent.sampleOffsets[row] as number;
+    const endMs = endOf(Number(timestampsMs[at]), values[at] as number);
+    batch.pointEndsMs.fill(BigInt(endMs), row - 1, row + 1);
+  }
   for (let round = 1; open.length > 0; round++) {
     const rejected = await append(batch, open, true);
     for (const one of rejected) if (!isLostClaim(one)) refused.push(one);

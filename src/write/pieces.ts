@@ -12,7 +12,7 @@ import type { IntakeRows } from "../kernel/host/intake.ts";
 import type { Limits } from "../model/limits.ts";
 import type { RejectedSamples, RejectReason } from "../rpc/ingester.ts";
 import type { Appender } from "./appender.ts";
-import { renumbered, type WriteBatch } from "./batch.ts";
+import { pointEndsOf, renumbered, type WriteBatch } from "./batch.ts";
 import { type ByteColumn, histogramsOf, idsOf, ofRows, selectBytes, startAgesOf } from "./rows.ts";
 
 /** Upper bounds in a push frame, without labels. */
@@ -237,6 +237,7 @@ class Splitter {
       seriesCount: numbers.length,
       ids: idsOf(whole.ids, numbers),
       tokens: numbers.map((row) => whole.tokens[row] ?? 0),
+      pointEndsMs: pointEndsOf(whole, numbers),
       sampleOffsets: Uint32Array.from([...starts, samples.length]),
       timestampsMs,
       values: new Float64Array(bits.buffer),

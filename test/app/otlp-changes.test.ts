@@ -93,3 +93,21 @@ test("a join with target_info takes the newest description of a pod [slow]", asy
   }
   await assert.rejects(values(join), /found duplicate series/);
 });
+
+test("a pending deletion refuses exactly the points that end in its range [slow]", async (t) => {
+  const { admin, post, wait, values } = await setUp(t, 25, { adminApiEnabled: true });
+  const [startMs, firstMs] = [Date.now(), Date.now() + MINUTE_MS];
+  const range = { start: String(firstMs / 1000), end: String((firstMs + MINUTE_MS) / 1000) };
+  const send = async (laterMs: number): Promise<string> => {
+    wait(laterMs);
+    const point = { ...at(startMs), asInt: 1 };
+    const metrics = [sum(DELTA, point), sum(CUMULATIVE, point, "total")];
+    return (await post(resourceMetrics(SDK, metrics))).slice(0, 3);
+  };
+  assert.equal(await admin("delete_series", { "match[]": '{job="shop"}', ...range }), 204);
+  const statuses: string[] = [];
+  for (const laterMs of [MINUTE_MS - 1, 1, MINUTE_MS, 1]) statuses.push(await send(laterMs));
+  assert.deepEqual(statuses, ["200", "400", "400", "200"]);
+  assert.deepEqual(await values("count_over_time(m[1h])"), [2]);
+  assert.deepEqual(await values("count_over_time(total[1h])"), [2]);
+});

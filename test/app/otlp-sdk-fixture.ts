@@ -107,6 +107,17 @@ export async function setUp(t: TestContext, agoMinutes = 25, changes: Partial<Li
       await during(clock, running.app.stop());
       running = await start();
     },
+    admin: async (action: string, query: Record<string, string>): Promise<number> => {
+      // A deletion takes its time from the bucket, and files in memory have none.
+      const stat = disk.stat.bind(disk);
+      t.mock.method(disk, "stat", async (path: string) => {
+        const found = await stat(path);
+        return found && { ...found, modifiedMs: clock.nowMs() };
+      });
+      const url = `/prometheus/api/v1/admin/tsdb/${action}`;
+      const response = running.server.app.inject({ method: "POST", url, query, headers: TENANT });
+      return (await during(clock, response)).statusCode;
+    },
     /** The status, and the text of what was rejected. */
     post: async (...resources: object[]): Promise<string> => {
       const response = running.server.app.inject({
