@@ -34,7 +34,7 @@ export function withoutReplicas(labels: Labels, names: readonly string[]): Label
 export function allReplicaLabels({
   acceptHaSamples,
   queryReplicaLabels,
-}: Limits): readonly string[] {
+}: Pick<Limits, "acceptHaSamples" | "queryReplicaLabels">): readonly string[] {
   return acceptHaSamples
     ? [...new Set([...queryReplicaLabels, ...PAIR_LABELS])]
     : queryReplicaLabels;

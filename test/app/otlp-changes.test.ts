@@ -34,6 +34,31 @@ for (const [label, limits] of [
   });
 }
 
+test("an HA pair that names its replica in the resource counts once [slow]", async (t) => {
+  const { post, wait, values } = await setUp(t);
+  const startMs = Date.now();
+  const resources = { bare: {}, pod: POD, named: { "service.instance.id": "i" } };
+  for (const [minute, replicas] of ["ab", "ab", "b", "ab", "a"].entries()) {
+    wait(MINUTE_MS);
+    const metrics = [
+      sum(DELTA, { ...at(Date.now() - MINUTE_MS), asInt: 60 }),
+      sum(CUMULATIVE, { ...at(startMs), asInt: 60 * (minute + 1) }, "total"),
+      { name: "level", gauge: { dataPoints: [{ ...at(startMs), asInt: 7 }] } },
+    ];
+    for (const replica of replicas) {
+      const all = ["__replica__", "prometheus.replica"].flatMap((key) =>
+        Object.entries(resources).map(([job, own]) =>
+          resourceMetrics({ ...SDK, ...own, "service.name": job + key, [key]: replica }, metrics),
+        ),
+      );
+      assert.equal(await post(...all), "200");
+    }
+    assert.deepEqual(await values("level"), Array(6).fill(7));
+  }
+  for (const name of ["m", "total"])
+    assert.deepEqual(await values(`increase(${name}[1h])`), Array(6).fill(300), name);
+});
+
 test("a process that gains a part of its instance in its first minutes does not count twice [slow]", async (t) => {
   const { post, wait, values } = await setUp(t);
   const pid = { "process.pid": "1" };

@@ -8,7 +8,7 @@ import { copyShort, viewOf } from "../../base/data-view.ts";
 import { compareText } from "../../base/text-order.ts";
 import { OTLP_LABEL } from "../../model/hidden-labels.ts";
 import type { Limits, OtlpLimits } from "../../model/limits.ts";
-import { PAIR_LABELS } from "../../model/replica-labels.ts";
+import { allReplicaLabels, PAIR_LABELS } from "../../model/replica-labels.ts";
 import { type Attribute, valueOf } from "../../wire/otlp/attributes.ts";
 import type { ProtoReader, Span } from "../../wire/otlp/proto-reader.ts";
 import { type ProtoWriter, varintSize } from "../../wire/otlp/proto-writer.ts";
@@ -27,7 +27,8 @@ const UTF8 = new TextDecoder();
 const SLASH = Buffer.from("/");
 const FORMER_START_LABEL = Buffer.from("otel_start_time");
 
-export type TranslationLimits = OtlpLimits & Pick<Limits, "haReplicaLabel" | "queryReplicaLabels">;
+export type TranslationLimits = OtlpLimits &
+  Pick<Limits, "acceptHaSamples" | "haReplicaLabel" | "queryReplicaLabels">;
 
 /** Entries of a cache that lives for one request. */
 export const CACHE_ENTRIES_MAX = 4096;
@@ -80,6 +81,10 @@ export class LabelTranslator {
   #resourceKeys: readonly Key[] = [];
   #identity: EncodedLabels = new Map();
   #promoted: EncodedLabels = new Map();
+  /** It adds the resource's HA replica, without which the equal points of a pair would both count. */
+  #promotedForParts: EncodedLabels = this.#promoted;
+  #promotedForPoint: EncodedLabels = this.#promoted;
+  readonly #replicaLabels: readonly string[];
   #overriding: EncodedLabels = this.#identity;
   #plan: Plan | undefined;
   #derived: DerivedInstance | undefined;
@@ -100,6 +105,7 @@ export class LabelTranslator {
     this.#limits = limits;
     this.#rules = nameRules(limits);
     this.#isFormer = isFormer;
+    this.#replicaLabels = isFormer ? [] : allReplicaLabels(limits);
   }
 
   setResource(attributes: readonly Attribute[]): void {
@@ -120,6 +126,12 @@ export class LabelTranslator {
       if (value === undefined) continue;
       const { label } = this.#named(wanted);
       if (!this.#promoted.has(label)) this.#promoted.set(label, this.encoded(label, value));
+    }
+    this.#promotedForParts = this.#promoted;
+    for (const [at, { label }] of keys.entries()) {
+      if (!this.#replicaLabels.includes(label) || this.#promotedForParts.has(label)) continue;
+      const encoded = this.encoded(label, valueOf(attributes[at] as Attribute));
+      this.#promotedForParts = new Map(this.#promotedForParts).set(label, encoded);
     }
     this.#resource = attributes;
     this.#resourceKeys = keys;
@@ -193,10 +205,13 @@ export class LabelTranslator {
   }
 
   /** Call it before each point is written. Returns false if the point or its resource has a label that only Muninn may set. */
-  setPoint(attributes: readonly Attribute[]): boolean {
+  setPoint(attributes: readonly Attribute[], isInPart: boolean): boolean {
+    const promoted = isInPart ? this.#promotedForParts : this.#promoted;
+    if (promoted !== this.#promotedForPoint) this.#plan = undefined;
+    this.#promotedForPoint = promoted;
     if (this.#plan === undefined || !this.#haveSameKeys(this.#plan.attributes, attributes)) {
       const keys = this.#keysBeside(this.#overriding, attributes);
-      this.#plan = planOf(attributes, keys, this.#overriding, this.#promoted);
+      this.#plan = planOf(attributes, keys, this.#overriding, promoted);
     }
     return !this.#plan.hasHiddenName && !this.#hasHiddenName;
   }
@@ -218,7 +233,7 @@ export class LabelTranslator {
     writePlanned(
       out,
       this.#reader,
-      planOf(attributes, keys, overriding, this.#promoted),
+      planOf(attributes, keys, overriding, this.#promotedForPoint),
       attributes,
     );
     this.#writeStart(out);

@@ -225,7 +225,8 @@ class Translator {
 
   #point(metric: Metric, family: Family, span: Span, source: Source): void {
     const point = readDataPoint(this.#reader, span, family.kind);
-    const problem = this.#pointProblem(family, point);
+    const isDelta = metric.temporality === TEMPORALITY.delta;
+    const problem = this.#pointProblem(family, point, isDelta);
     if (problem !== undefined) {
       this.#omit(metric, 1, problem);
       return;
@@ -234,7 +235,6 @@ class Translator {
       if (value === undefined) this.#omit(metric, 0, ["exemplar", "an exemplar has no value"]);
     }
     const { lists } = this.#options;
-    const isDelta = metric.temporality === TEMPORALITY.delta;
     if (lists !== undefined) this.#list(family, point, isDelta, source);
     else if (isDelta && !family.isPlainDelta) {
       if (family.kind === "sum" && !family.isCounter) this.#warn(metric, NOT_MONOTONIC);
@@ -339,9 +339,10 @@ class Translator {
     return otelConvertDeltasToCumulative || otelNativeDeltaIngestion ? undefined : ["delta", DELTA];
   }
 
-  #pointProblem(family: Family, point: DataPoint): Problem | undefined {
+  #pointProblem(family: Family, point: DataPoint, isDelta: boolean): Problem | undefined {
     if (point.timeMs === 0) return ["time", "the data point has no time"];
-    if (!this.#labels.setPoint(point.attributes))
+    const isInPart = !family.isPlainDelta && (isDelta || this.#labels.isShared);
+    if (!this.#labels.setPoint(point.attributes, isInPart))
       return [
         "hidden",
         `an attribute becomes the label ${OTLP_LABEL}, which is reserved; rename it`,
