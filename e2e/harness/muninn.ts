@@ -11,8 +11,10 @@ import { encodeBody, type Series, WRITE_HEADERS } from "./remote-write.ts";
 const TIMEOUT_MS = 60_000;
 /** A dozen processes may start at once on two cores, each of which compiles the sources if the compile cache is cold. */
 const START_TIMEOUT_MS = 240_000;
-/** Polling takes CPU from the processes that are starting. */
 const READY_POLL_MS = 100;
+/** Requests take CPU from the processes that are starting, so they are this rare until the log says that it is ready. */
+const STARTING_POLL_MS = 1000;
+const READY_LINE = /\bmsg=ready\b/;
 
 export interface MuninnOptions {
   readonly dataDirectory: string;
@@ -95,9 +97,16 @@ export class Muninn implements AsyncDisposable {
   }
 
   async ready(): Promise<void> {
+    let response: Promise<Answer> | undefined;
+    let staleAtMs = 0;
     const probe = async (): Promise<"ended" | "ready"> => {
       if (this.program.exit !== undefined) return "ended";
-      const { status, body } = await this.request("/ready");
+      const isStale = performance.now() >= staleAtMs || READY_LINE.test(this.program.output);
+      if (response === undefined || isStale) {
+        response = this.request("/ready");
+        staleAtMs = performance.now() + STARTING_POLL_MS;
+      }
+      const { status, body } = await response;
       if (status !== 200) throw new Error(`/ready responded ${status}: ${body}`);
       return "ready";
     };
