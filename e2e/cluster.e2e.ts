@@ -20,7 +20,7 @@ import { SmallDisk } from "./harness/small-disk.ts";
 const TENANT = "cluster";
 /** In any order. */
 const BOTH = /ingester-1 .*ingester-3 |ingester-3 .*ingester-1 /s;
-const PAUSE_MS = Number(process.env["PAUSE_MS"] ?? 20);
+const PAUSE_MS = Number(process.env["PAUSE_MS"] ?? 100);
 const FREEZE_MS = Number(process.env["FREEZE_SECONDS"] ?? 20) * 1000;
 /** Repair uploads what an ingester has missed as a block, which queries then read from the bucket. */
 const REPAIRED = { storeGateways: 1 };

@@ -12,6 +12,7 @@ import { delay, pollUntil } from "./harness/poll.ts";
 const TENANT = "frontend";
 /** So that one is under way at a querier at any time. */
 const READERS_PER_FRONTEND = 3;
+const READ_PAUSE_MS = 100;
 /** Takes many seconds: windows over windows, again and again. */
 const HEAVY = Array.from(
   { length: 20 },
@@ -52,7 +53,7 @@ describe("a cluster with query frontends", () => {
     const readers = frontends.flatMap((frontend) =>
       Array.from(
         { length: READERS_PER_FRONTEND },
-        () => new ClusterReader(writer, frontend.api(TENANT)),
+        () => new ClusterReader(writer, frontend.api(TENANT), READ_PAUSE_MS),
       ),
     );
     for (const reader of readers) reader.start();

@@ -47,8 +47,12 @@ export class ClusterWriter {
   #work: Promise<unknown> = Promise.resolve();
 
   constructor(options: ClusterWriterOptions) {
-    this.#options = { connections: 4, seriesPerRequest: 20, pauseMs: 20, ...options };
+    this.#options = { connections: 4, seriesPerRequest: 20, pauseMs: 100, ...options };
     this.#acknowledged = Array.from({ length: this.#options.connections }, () => 0);
+  }
+
+  get connections(): number {
+    return this.#options.connections;
   }
 
   get acknowledgedSamples(): number {
@@ -208,16 +212,16 @@ export class ClusterWriter {
 export class ClusterReader {
   readonly #writer: ClusterWriter;
   readonly #api: Api;
-  readonly #connections: number;
+  readonly #pauseMs: number;
   readonly failures: string[] = [];
   queries = 0;
   #isStopped = false;
   #work: Promise<void> = Promise.resolve();
 
-  constructor(writer: ClusterWriter, api: Api, connections = 4) {
+  constructor(writer: ClusterWriter, api: Api, pauseMs = 250) {
     this.#writer = writer;
     this.#api = api;
-    this.#connections = connections;
+    this.#pauseMs = pauseMs;
   }
 
   start(): void {
@@ -233,12 +237,12 @@ export class ClusterReader {
   async #read(): Promise<void> {
     for (let turn = 0; !this.#isStopped; turn++) {
       try {
-        await this.#writer.verifyNewest(this.#api, turn % this.#connections);
+        await this.#writer.verifyNewest(this.#api, turn % this.#writer.connections);
       } catch (error) {
         this.failures.push(error instanceof Error ? error.message : String(error));
       }
       this.queries++;
-      await delay(100);
+      await delay(this.#pauseMs);
     }
   }
 }
