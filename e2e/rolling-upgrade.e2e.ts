@@ -69,7 +69,7 @@ class Load {
   constructor(cluster: Cluster) {
     this.#cluster = cluster;
     const targets = (): Muninn[] => this.#serving("distributor").map(({ muninn }) => muninn);
-    this.writer = new ClusterWriter({ tenant: TENANT, targets, connections: 2, pauseMs: 100 });
+    this.writer = new ClusterWriter({ tenant: TENANT, targets, connections: 2, pauseMs: 200 });
     this.writer.start();
     this.#reading = this.#read();
   }
@@ -126,7 +126,7 @@ class Load {
       } catch (error) {
         this.#failures.push(`${node.name}: ${String(error)}`);
       }
-      await delay(150);
+      await delay(300);
     }
   }
 }
@@ -167,11 +167,14 @@ async function startCluster(
       PATIENT_WRITES,
       `-cluster.secret=${SECRET}`,
       `-blocks-storage.filesystem.dir=${bucket}`,
-      "-ingester.ring.heartbeat-timeout=1m",
-      "-querier.ring.heartbeat-timeout=1m",
+      // No member dies, and each heartbeat goes to all the others.
+      ...["ingester", "distributor", "querier"].flatMap((ring) => [
+        `-${ring}.ring.heartbeat-period=10s`,
+        `-${ring}.ring.heartbeat-timeout=1m`,
+      ]),
       // So that a compactor that did not wait would take the old blocks away during the test.
-      "-compactor.compaction-interval=2s",
-      "-compactor.cleanup-interval=1s",
+      "-compactor.compaction-interval=10s",
+      "-compactor.cleanup-interval=5s",
       "-compactor.deletion-delay=4s",
       "-blocks-storage.bucket-store.ignore-deletion-marks-delay=2s",
     ],

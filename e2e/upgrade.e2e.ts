@@ -29,8 +29,13 @@ import {
 import { BACKUP_FOLDER, checkFiles, checkUsage } from "./upgrade/records.ts";
 import { ALERTS_FILE, checkRulesContinued, checkRulesKept } from "./upgrade/ruled-tenant.ts";
 
+/** A cleanup of these buckets takes about a fifth of a CPU-second. */
+const CLEANUP_MS = 3000;
 /** Without the results cache, so that every check reads the data. */
-const FLAGS = ["-query-frontend.cache-results=false", "-compactor.cleanup-interval=500ms"];
+const FLAGS = [
+  "-query-frontend.cache-results=false",
+  `-compactor.cleanup-interval=${CLEANUP_MS}ms`,
+];
 
 for (const [fixture, when] of [
   ["06bb0de", "a minute later"],
@@ -145,7 +150,10 @@ for (const [fixture, when] of [
     await using empty = await temporaryFolder("upgrade-empty");
     const fromBucket = {
       dataDirectory: empty.path,
-      flags: [`-blocks-storage.filesystem.dir=${join(folder.path, "blocks")}`, ...compactAtOnce()],
+      flags: [
+        `-blocks-storage.filesystem.dir=${join(folder.path, "blocks")}`,
+        ...compactAtOnce(CLEANUP_MS),
+      ],
     };
     {
       await using muninn = await Muninn.start(fromBucket);
