@@ -128,7 +128,7 @@ test("parameters in a form", async () => {
   });
 });
 
-test("active_series: their labels", async () => {
+test("active_series: their labels [slow]", async () => {
   assert.deepEqual(await ask("cardinality/active_series?selector={job=%22web%22}"), {
     data: [{ __name__: "up", job: "web", pod: "c" }],
   });

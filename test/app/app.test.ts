@@ -51,7 +51,7 @@ test("every service runs, and none does after the stop", async () => {
   assert.deepEqual([...new Set(app.services().map(({ state }) => state))], ["terminated"]);
 });
 
-test("while the ingester starts, the server answers and lets nothing in", async () => {
+test("while the ingester starts, the server answers and lets nothing in [slow]", async () => {
   const disk = new HeldDisk(new MemoryFileSystem(), /\/wal$/);
   const { app, server } = newApp({ disk: disk.fileSystem });
   const started = app.start();
@@ -71,7 +71,7 @@ test("while the ingester starts, the server answers and lets nothing in", async 
   await app.stop();
 });
 
-test("a stop during the start ends it", async () => {
+test("a stop during the start ends it [slow]", async () => {
   const disk = new HeldDisk(new MemoryFileSystem(), /\/wal$/);
   const { app, server } = newApp({ disk: disk.fileSystem });
   const started = app.start();
@@ -108,7 +108,7 @@ test("a data directory that another process has ends the start before anything e
   await app.stop();
 });
 
-test("heads and log that lie elsewhere are kept from other processes too", async () => {
+test("heads and log that lie elsewhere are kept from other processes too [slow]", async () => {
   const { tsdb, ingester } = defaultConfig();
   const held = new Set<string>();
   const machine = {
@@ -146,7 +146,7 @@ test("heads and log that lie elsewhere are kept from other processes too", async
   assert.deepEqual([...held], []);
 });
 
-test("the data directory is given back last", async () => {
+test("the data directory is given back last [slow]", async () => {
   const { app, server } = newApp({
     machine: {
       lockDirectory: async () => ({
@@ -193,14 +193,14 @@ test("a bucket that is down is told on every side, and the rest works [slow]", a
   await app.stop();
 });
 
-test("a bucket that hangs does not hold up the start for long", async () => {
+test("a bucket that hangs does not hold up the start for long [slow]", async () => {
   const { app, server, clock } = withS3(() => new Promise(() => undefined));
   await during(clock, app.start(), 10_000);
   assert.match((await get(server, "/ready")).body, /cannot be used: it has not responded yet/);
   await app.stop();
 });
 
-test("while the start waits for the bucket, /ready names the bucket and the setting", async () => {
+test("while the start waits for the bucket, /ready names the bucket and the setting [slow]", async () => {
   const { app, clock } = withS3(() => new Promise(() => undefined));
   const started = app.start();
   while (!app.whyStarting().startsWith("bucket is starting")) await setImmediate();
@@ -311,7 +311,7 @@ test("the page about queries tells what was asked, and the runtime file blocks i
   await app.stop();
 });
 
-test("a log that takes longer than distributor.remote_timeout is a 500, and the push may come again", async () => {
+test("a log that takes longer than distributor.remote_timeout is a 500, and the push may come again [slow]", async () => {
   const { distributor, ingester } = defaultConfig();
   const disk = new MemoryFileSystem();
   const released = Promise.withResolvers<void>();

@@ -60,7 +60,7 @@ async function startApp({ multitenancyEnabled = true, limits = defaultConfig().l
   return { server, clock, routes, ask, push, seen, stop: () => during(clock, app.stop()) };
 }
 
-test("a header, the URL and a form can each only narrow what a credential sees", async () => {
+test("a header, the URL and a form can each only narrow what a credential sees [slow]", async () => {
   const { seen, push, stop } = await startApp();
   const headers = bearer("team");
   const form = {
@@ -89,7 +89,7 @@ test("a header, the URL and a form can each only narrow what a credential sees",
   await stop();
 });
 
-test("a client's filter cannot widen a gateway's, wherever either is", async () => {
+test("a client's filter cannot widen a gateway's, wherever either is [slow]", async () => {
   const { seen, stop } = await startApp();
   const [gateway, client] = ['{ns="a" or ns="b"}', '{ns="private" or ns="b"}'];
   const names = ["extra_filters[]", "extra_filters", "%65xtra_filters%5B%5D"];
@@ -106,7 +106,7 @@ test("a client's filter cannot widen a gateway's, wherever either is", async () 
   await stop();
 });
 
-test("repeated policy headers each narrow, and none is lost among too many headers", async () => {
+test("repeated policy headers each narrow, and none is lost among too many headers [slow]", async () => {
   const { server, stop } = await startApp();
   const seen = async (...lines: string[]): Promise<string> => {
     const own = [
@@ -133,7 +133,7 @@ test("repeated policy headers each narrow, and none is lost among too many heade
   await stop();
 });
 
-test("`or` separates alternatives only between two matchers", async () => {
+test("`or` separates alternatives only between two matchers [slow]", async () => {
   const { seen, stop } = await startApp();
   const filtered = (filter: string) => seen(`extra_filters[]=${encodeURIComponent(filter)}`);
   assert.equal(await filtered(`{ns="a",x="1" or ns='b'OR ns=\`private\`,}`), "b private");
@@ -152,7 +152,7 @@ test("`or` separates alternatives only between two matchers", async () => {
   await stop();
 });
 
-test("a policy that cannot be read, or is for other tenants, refuses the request", async () => {
+test("a policy that cannot be read, or is for other tenants, refuses the request [slow]", async () => {
   const { seen, stop } = await startApp();
   for (const value of [
     "",
@@ -184,7 +184,7 @@ test("a policy that cannot be read, or is for other tenants, refuses the request
   await stop();
 });
 
-test("a page refuses a header that is for another tenant, also without X-Scope-OrgID", async () => {
+test("a page refuses a header that is for another tenant, also without X-Scope-OrgID [slow]", async () => {
   for (const [multitenancyEnabled, tenant] of [
     [true, "t"],
     [false, "anonymous"],
@@ -207,7 +207,7 @@ test("a page refuses a header that is for another tenant, also without X-Scope-O
   }
 });
 
-test("an operator is offered only pages that open, also after an error", async () => {
+test("an operator is offered only pages that open, also after an error [slow]", async () => {
   const { server, clock, stop } = await startApp();
   for (const own of [{ ...bearer("owner"), [POLICY]: "t:{ns=%22a%22}" }, bearer("admin")]) {
     const headers = { ...own, accept: "text/html" };
@@ -222,7 +222,7 @@ test("an operator is offered only pages that open, also after an error", async (
   await stop();
 });
 
-test("a restricted request is not shown the limits that name others' series or queries", async () => {
+test("a restricted request is not shown the limits that name others' series or queries [slow]", async () => {
   const blockedQueries = [{ pattern: "of_private", regex: false, reason: "" }];
   const limits = { ...defaultConfig().limits, blockedQueries, dropLabels: ["private"] };
   const { ask, stop } = await startApp({ limits });
@@ -235,7 +235,7 @@ test("a restricted request is not shown the limits that name others' series or q
   await stop();
 });
 
-test("with all tenants, the header must have a selector for each", async () => {
+test("with all tenants, the header must have a selector for each [slow]", async () => {
   const { seen, push, stop } = await startApp();
   await push(["c"], { "x-scope-orgid": "u" });
   const asking = (tenants: string, policy: string) =>

@@ -49,7 +49,7 @@ async function run(disk: MemoryFileSystem, ...flags: string[]): Promise<string> 
   }
 }
 
-test("by default the port is open on both loopback addresses, and on no other", async () => {
+test("by default the port is open on both loopback addresses, and on no other [slow]", async () => {
   const { app, server, clock } = await appOn(new MemoryFileSystem());
   await during(clock, app.start());
   const ready = (host: string): Promise<Response> =>
@@ -71,7 +71,7 @@ test("a start is refused if another program would get the requests for localhost
   assert.equal(server.app.server.listening, false);
 });
 
-test("only credentials, verified client certificates or an address open the port", async () => {
+test("only credentials, verified client certificates or an address open the port [slow]", async () => {
   const tls = ["-server.http-tls-cert-path=c", "-server.http-tls-key-path=k"];
   const clients = [...tls, "-server.http-tls-ca-path=ca"];
   const printed = printConfig((await load([])).config, "full");
@@ -98,7 +98,7 @@ test("links in alerts lead to where the port is open", async () => {
   assert.equal(rulerOptions(config, "vm").externalUrl, "http://vm:8080");
 });
 
-test("a new installation restarts, also without the address that it began with", async () => {
+test("a new installation restarts, also without the address that it began with [slow]", async () => {
   for (const flags of [[], ["-server.http-listen-address=127.0.0.1"]]) {
     const disk = new MemoryFileSystem();
     await run(disk, ...flags);
@@ -106,7 +106,7 @@ test("a new installation restarts, also without the address that it began with",
   }
 });
 
-test("the data directory of an earlier release is refused until one of the printed lines is added", async () => {
+test("the data directory of an earlier release is refused until one of the printed lines is added [slow]", async () => {
   const disk = new MemoryFileSystem();
   await run(disk);
   await disk.remove(`${WAL}/${MARK}`);
@@ -127,7 +127,7 @@ test("the data directory of an earlier release is refused until one of the print
   await assert.rejects(run(disk), NEEDED);
 });
 
-test("an earlier release is also known by its blocks directory, if only that was on a volume", async () => {
+test("an earlier release is also known by its blocks directory, if only that was on a volume [slow]", async () => {
   const runOn = async (disk: MemoryFileSystem, ...flags: string[]): Promise<void> => {
     const argv = ["-blocks-storage.tsdb.dir=/volume", "-server.http-listen-port=0", ...flags];
     const loaded = await loadConfig({ argv, readFile: async () => "", env: {}, disk });

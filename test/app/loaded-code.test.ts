@@ -35,7 +35,7 @@ const COMPONENTS = {
   "app/ruler-modules.ts": "ruler/ruler.ts",
 };
 
-test("a target loads its own component, and no other", () => {
+test("a target loads its own component, and no other [slow]", () => {
   for (const [modules, own] of Object.entries(COMPONENTS)) {
     const loaded = loadedBy("app/run.ts", modules);
     const components = Object.values(COMPONENTS).filter((component) => loaded.has(component));

@@ -85,7 +85,7 @@ test("a tenant's pages and the health checks work through the gateway, and a cli
   await during(clock, app.stop());
 });
 
-test("without multi-tenancy the header means nothing", async () => {
+test("without multi-tenancy the header means nothing [slow]", async () => {
   const auth = { ...defaultConfig().auth, multitenancyEnabled: false };
   const { app, clock, ask } = await startApp({ config: { auth } });
   for (const url of ["/metrics", "/status", "/config"]) {

@@ -140,7 +140,7 @@ async function setUp(changes: Partial<Limits> = {}) {
   };
 }
 
-test("an import reads deltas with their hidden label and starts, and not as plain samples", async () => {
+test("an import reads deltas with their hidden label and starts, and not as plain samples [slow]", async () => {
   const { send, sum, importedParts } = await setUp();
   for (const step of [1, 2]) assert.equal(await send(sum(step, 5)), "200");
   assert.deepEqual(await importedParts(), ["delta-starts", "deltas"]);

@@ -176,7 +176,7 @@ test("without credentials too, another site can change nothing, and can still se
   await stop();
 });
 
-test("a request that names tenants reaches no route of the operator", async () => {
+test("a request that names tenants reaches no route of the operator [slow]", async () => {
   const { routes, statusOf, stop } = await startApp(false);
   for (const route of routes) {
     const where = `${route.method} ${route.url}`;

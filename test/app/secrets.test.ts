@@ -48,7 +48,7 @@ test("a URL's secret is shown for no option [slow]", async () => {
   }
 });
 
-test("a mistake beside a secret does not quote it", async () => {
+test("a mistake beside a secret does not quote it [slow]", async () => {
   const loaded = await load("");
   assert.ok("config" in loaded);
   for (const value of [

@@ -22,7 +22,7 @@ async function started() {
   return { ask, reject };
 }
 
-test("/usage has queries and rejections, and a team sees only its own", async () => {
+test("/usage has queries and rejections, and a team sees only its own [slow]", async () => {
   const { ask, reject } = await started();
   for (const tenant of ["team-a", "team-a", "team-b"]) await reject(tenant);
   assert.equal((await ask("/prometheus/api/v1/query?query=1", "team-b")).statusCode, 200);

@@ -154,7 +154,7 @@ test("a slow query ends for another tenant's small query or rule, but not for a 
   }
 });
 
-test("any number of unread responses stays within a bound", () => {
+test("any number of unread responses stays within a bound [slow]", () => {
   const { open, evicted, budget } = evicting();
   open("good").charge(MIB);
   for (let i = 0; i < 2000; i++) open("a").charge(MIB / 4);

@@ -48,7 +48,7 @@ async function serve(t: TestContext, ...flags: string[]) {
   };
 }
 
-test("the manual's sync leaves the README's alerts alone, unless it prunes", async (t) => {
+test("the manual's sync leaves the README's alerts alone, unless it prunes [slow]", async (t) => {
   const { call, sync, stored } = await serve(t);
   const page = (path: string) => readFileSync(join(import.meta.dirname, "../..", path), "utf8");
   await call("POST", `${RULES}/demo`, /<<'EOF'\n(.*?)^EOF/ms.exec(page("README.md"))?.[1]);
@@ -65,7 +65,7 @@ test("the manual's sync leaves the README's alerts alone, unless it prunes", asy
   assert.deepEqual(await stored(), ["demo/availability"]);
 });
 
-test("each of two folders deletes only its own groups, also after one has moved", async (t) => {
+test("each of two folders deletes only its own groups, also after one has moved [slow]", async (t) => {
   const { sync, stored } = await serve(t);
   await sync({ "/a/rules/n.yaml": file(group("a1"), group("a2"), group("moved")) });
   const second = await sync({ "/b/rules/n.yaml": file(group("b"), group("moved")) });
@@ -76,7 +76,7 @@ test("each of two folders deletes only its own groups, also after one has moved"
   assert.deepEqual(await stored(), ["n/a1", "n/b"]);
 });
 
-test("a group without an owner, as 0.5.0 stores it, is deleted only after a sync has adopted it", async (t) => {
+test("a group without an owner, as 0.5.0 stores it, is deleted only after a sync has adopted it [slow]", async (t) => {
   const { call, sync, stored } = await serve(t);
   for (const name of ["kept", "dropped", "edited", "old"])
     await call("POST", `${RULES}/n`, group(name));
@@ -97,7 +97,7 @@ test("a sync of nothing fails", async (t) => {
   assert.equal((await sync({ "/r/n.yaml": file(group("g")) }, "--namespace=typo")).status, 1);
 });
 
-test("a dry run fails where the sync does, and changes nothing", async (t) => {
+test("a dry run fails where the sync does, and changes nothing [slow]", async (t) => {
   const { call, sync, stored } = await serve(
     t,
     "-ruler.max-rule-groups-per-tenant=3",

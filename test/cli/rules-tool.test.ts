@@ -210,7 +210,7 @@ test("--namespace leaves the other namespaces alone", async (t) => {
   assert.deepEqual(api.changes, ["POST a g", "DELETE a old"]);
 });
 
-test("nothing is deleted after an empty or failed read, or a failed write", async (t) => {
+test("nothing is deleted after an empty or failed read, or a failed write [slow]", async (t) => {
   const api = await serve(t, { a: [group("g")], b: [group("g")] });
   const good = { "a.yaml": file(group("g")) };
   for (const [files, flags, expected] of [

@@ -195,7 +195,7 @@ for (const [edit, apply] of Object.entries(EDITS)) {
   }
 }
 
-test("tombstones hold a duplicate that an earlier release has marked", async () => {
+test("tombstones hold a duplicate that an earlier release has marked [slow]", async () => {
   const { tenant, successor } = await merged();
   await settle(tenant);
   await dropRecord(tenant, successor);
@@ -211,7 +211,7 @@ test("tombstones hold a duplicate that an earlier release has marked", async () 
   assert.deepEqual(await ulids(tenant), [successor]);
 });
 
-test("tombstones hold what was rewritten into a duplicate that an earlier release has marked", async () => {
+test("tombstones hold what was rewritten into a duplicate that an earlier release has marked [slow]", async () => {
   const { tenant, successor } = await merged();
   await settle(tenant);
   await dropRecord(tenant, successor);
@@ -264,7 +264,7 @@ test("every block whose mark a restore would undo is kept and named", async () =
   );
 });
 
-test("tombstones that a block was made without do not hold its restore", async () => {
+test("tombstones that a block was made without do not hold its restore [slow]", async () => {
   const tenant = new TestTenant();
   await putTombstones(tenant, await uploadHours(tenant));
   await tenant.clock.advance(2 * DAY_MS);

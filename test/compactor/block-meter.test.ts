@@ -116,7 +116,7 @@ test("a backfill reopens its day, and counts only its new samples", async () => 
   assert.equal((await usage(world))[0]?.final_since, new Date(world.clock.nowMs()).toJSON());
 });
 
-test("deleting series or expiring blocks lowers only the bytes", async () => {
+test("deleting series or expiring blocks lowers only the bytes [slow]", async () => {
   const [world, compactor] = await withFinalDay();
   const deletion = {
     id: "01JAZZ0000000000000000000A",

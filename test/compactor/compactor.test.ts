@@ -26,7 +26,7 @@ async function day(tenant: TestTenant): Promise<string[]> {
   return ulids;
 }
 
-test("a damaged block is left as it is, and all others are merged", async () => {
+test("a damaged block is left as it is, and all others are merged [slow]", async () => {
   const tenant = new TestTenant();
   const [, damaged = ""] = await day(tenant);
   const key = blockFile(TENANT, damaged, "chunks/000001");
@@ -140,7 +140,7 @@ test("a tenant comes back in the moment in which the last of its old life is rem
   assert.equal((await tenant.blocks()).length, 1);
 });
 
-test("blocks that arrive while many others are deleted are found by queries", async () => {
+test("blocks that arrive while many others are deleted are found by queries [slow]", async () => {
   const tenant = new TestTenant();
   const old = await day(tenant);
   const compactor = tenant.compactor();

@@ -214,7 +214,7 @@ test("flaws are corruption in a block that Muninn wrote", async () => {
   }
 });
 
-test("histograms with start times are imported and uploaded with their counts", async () => {
+test("histograms with start times are imported and uploaded with their counts [slow]", async () => {
   const fixtures = histogramStFixtures();
   const codec = new SampleCodec();
   const series = fixtures.map(({ encoding, bytes, plain }, i) => {

@@ -86,7 +86,7 @@ for (const [name, outputs, lossless, selectors] of [
   });
 }
 
-test("a header keeps little of long values, and finds each of them and their prefixes", async () => {
+test("a header keeps little of long values, and finds each of them and their prefixes [slow]", async () => {
   const text = (i: number): string => `${"p".repeat(70)}${i}`.padEnd(i % 2 === 0 ? 0 : 3000, "x");
   const { postings } = (await blockOf(seriesOf(300, text), { batchSize: 100 })).header;
   assert.ok(postings.memoryBytes < 3000, String(postings.memoryBytes));

@@ -117,7 +117,7 @@ test("an old 5 m copy is replaced where its raw block exists, and is read where 
   assert.deepEqual(await read(tenant, ALL, HOUR_MS), ["block@3600000 2-2", "block@3600000 3-3"]);
 });
 
-test("a copy that expires needs a 1 h copy only if its raw block does not stay", async () => {
+test("a copy that expires needs a 1 h copy only if its raw block does not stay [slow]", async () => {
   const tenant = await tenantWith([0], 2);
   await settle(tenant, 1);
   tenant.limits = { ...tenant.limits, compactorRetention5mMs: DAY_MS };

@@ -106,7 +106,7 @@ test("property: series that switch between floats and histograms keep each sampl
   );
 });
 
-test("a day is one chunk, or as few as hold it, and merges copy those without packing again", async (t) => {
+test("a day is one chunk, or as few as hold it, and merges copy those without packing again [slow]", async (t) => {
   const tasks = new CopyTasks();
   await tasks.write("raw0", { a: chunksOf(counter(0, 1440)) });
   await tasks.write("raw1", { a: chunksOf(counter(DAY_MS, 66_000, 1000)) });
@@ -261,7 +261,7 @@ for (const [what, change] of Object.entries(FAULTS)) {
   });
 }
 
-test("verification notices a changed bit in any byte of a copied chunk, and a lost series", async (t) => {
+test("verification notices a changed bit in any byte of a copied chunk, and a lost series [slow]", async (t) => {
   const tasks = new CopyTasks();
   const samples = counter(0, 30).map(([time], i): Sample => [time + (i % 3), bits((i * i) % 11)]);
   await tasks.write("raw", { a: chunksOf(samples) });
@@ -281,7 +281,7 @@ test("verification notices a changed bit in any byte of a copied chunk, and a lo
   }
 });
 
-test("a copy contains an older copy, lossless or of 5 m, only if it has all of its samples", async () => {
+test("a copy contains an older copy, lossless or of 5 m, only if it has all of its samples [slow]", async () => {
   const tasks = new CopyTasks();
   const all = counter(0, 300);
   const versions = {

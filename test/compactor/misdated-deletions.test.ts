@@ -34,7 +34,7 @@ async function afterRequest(aheadMs: number) {
   return { tenant, days };
 }
 
-test("a deletion that is dated in the future destroys nothing, also once its time has come", async () => {
+test("a deletion that is dated in the future destroys nothing, also once its time has come [slow]", async () => {
   for (const aheadMs of [HOUR_MS / 2, 365 * DAY_MS]) {
     const { tenant, days } = await afterRequest(aheadMs);
     assert.equal((await readDeletions(tenant.bucket, TENANT)).length, 1);

@@ -63,7 +63,7 @@ for (const [where, declared, outside] of [
   }
 }
 
-test("retention counts from the last sample, and waits while the index cannot be read", async (t) => {
+test("retention counts from the last sample, and waits while the index cannot be read [slow]", async (t) => {
   const tenant = new TestTenant();
   tenant.limits = { ...tenant.limits, compactorBlocksRetentionPeriodMs: 30 * DAY_MS };
   await misdeclared(tenant, -1000, -999);

@@ -402,7 +402,7 @@ async function corruptOne(tenant: TestTenant, resolutionMs: number): Promise<str
   return block?.ulid ?? "";
 }
 
-test("a raw block does not expire in favour of a corrupt copy", async () => {
+test("a raw block does not expire in favour of a corrupt copy [slow]", async () => {
   const tenant = newTenant();
   await uploadHours(tenant);
   await tenant.compactUntil(3);

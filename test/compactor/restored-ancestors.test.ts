@@ -60,7 +60,7 @@ test("a block from a backup brings back what a retention rule cut before it was 
   assert.deepEqual(await seriesRead(tenant), Array(2).fill([HOUR_MS, 2]));
 });
 
-test("an expired block stays marked while series are deleted from its copy", async () => {
+test("an expired block stays marked while series are deleted from its copy [slow]", async () => {
   const tenant = await downsampled();
   tenant.limits = { ...tenant.limits, compactorRetentionRawMs: DAY_MS };
   await compactAndClean(tenant);

@@ -84,7 +84,7 @@ test("downsampled blocks that lost series come back when raw data has expired [s
   assert.deepEqual(await seriesCounts(), [2]);
 });
 
-test("a block that is copied in again after a wrong series retention stays", async () => {
+test("a block that is copied in again after a wrong series retention stays [slow]", async () => {
   const tenant = await threeDays({ compactorDownsamplingEnabled: false });
   const [right, backup] = [tenant.limits, await saved(tenant, "t/0")];
   tenant.limits = { ...right, ...WRONG["one series"]?.[0] };

@@ -325,7 +325,7 @@ limits:
   ]);
 });
 
-test("public files load, unless they need Consul or leave the bucket unnamed", {
+test("public files load, unless they need Consul or leave the bucket unnamed [slow]", {
   skip: MIMIR_CONFIGS.skip,
 }, async () => {
   const names = readdirSync(MIMIR_CONFIGS.folder).filter((name) => name.endsWith(".yaml"));

@@ -24,7 +24,7 @@ test("the page has each key, flag and alias", () => {
   }
 });
 
-test("-help-all has each flag, -help the basic ones", () => {
+test("-help-all has each flag, -help the basic ones [slow]", () => {
   const all = helpText(true);
   const short = helpText(false);
   for (const { option } of placedOptions) {

@@ -15,7 +15,7 @@ const lines = (count: number, line: (n: number) => string) =>
 const runtime = (text: string) =>
   readRuntimeFiles([{ path: "r.yaml", text }], runtimeDefaults(defaultConfig()));
 
-test("1,000 tenants merge one anchor, without a search of the document for each", (t) => {
+test("1,000 tenants merge one anchor, without a search of the document for each [slow]", (t) => {
   const searches = t.mock.method(Alias.prototype, "resolve");
   const read = runtime(`overrides:
   first: &small

@@ -43,7 +43,7 @@ test("an HA replica that gets a new name with each rollout is never refused", as
   distributor.stop();
 });
 
-test("rejected pushes of ever new tenants leave a bounded state, and displace no tenant with samples", async () => {
+test("rejected pushes of ever new tenants leave a bounded state, and displace no tenant with samples [slow]", async () => {
   const { distributor, clock, registry } = newFixture({});
   const body = writeBody(namedSeries("m", {}, [[clock.nowMs(), 1]]));
   assert.equal((await distributor.push("steady", body)).status, 200);

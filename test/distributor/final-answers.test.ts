@@ -35,7 +35,7 @@ test("a push larger than the burst gets 400 at once, and one that has to wait 42
   assert.equal((await distributor.push("t", seriesOf(1))).status, 429);
 });
 
-test("a rate without a burst admits a second's worth, and ordinary batches at any rate", async () => {
+test("a rate without a burst admits a second's worth, and ordinary batches at any rate [slow]", async () => {
   const { distributor, setLimits } = newFixture();
   const samples = (count: number) =>
     writeBody(
@@ -53,7 +53,7 @@ test("a rate without a burst admits a second's worth, and ordinary batches at an
   assert.equal((await distributor.push("fast", body)).status, 429);
 });
 
-test("by default there is no rate, and wide series pass", async () => {
+test("by default there is no rate, and wide series pass [slow]", async () => {
   const { distributor } = newFixture();
   const labels = Object.fromEntries(Array.from({ length: 40 }, (_, n) => [`l${n}`, "v"]));
   const times = Array.from({ length: 110_000 }, (_, n) => [NOW - 110_000 + n, 1] as const);

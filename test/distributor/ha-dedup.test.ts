@@ -22,7 +22,7 @@ function newHaFixture(): DistributorFixture {
   return newFixture({}, { ha: true });
 }
 
-test("a pair that sends the same: all is stored once; when one stops, the other takes over without a gap", async () => {
+test("a pair that sends the same: all is stored once; when one stops, the other takes over without a gap [slow]", async () => {
   const { distributor, ingester, clock, metric } = newHaFixture();
   const scrapes: number[] = [];
   const ofStandby: number[] = [];

@@ -9,7 +9,7 @@ const anyRows = fc.record({
   tokens: fc.array(fc.oneof(fc.nat(30), fc.nat(2 ** 32 - 1)), { minLength: 1, maxLength: 60 }),
 });
 
-test("every row goes to its write set and to nobody else, or nothing is sent", async () => {
+test("every row goes to its write set and to nobody else, or nothing is sent [slow]", async () => {
   const seen = { plans: 0, faults: 0, groups: 0, oneSet: 0 };
   await fc.assert(
     fc.property(anyView, anyRows, (view, { tokens }) => {

@@ -213,7 +213,7 @@ const anyBehaviour: fc.Arbitrary<Behaviour> = fc.record({
 
 const stores: fc.Arbitrary<Behaviour> = fc.constant({ does: "stores", afterMs: 0 });
 
-test("three replicas in any order and mood: 200, 400 or 5xx as the count of each says", async () => {
+test("three replicas in any order and mood: 200, 400 or 5xx as the count of each says [slow]", async () => {
   await fc.assert(
     fc.property(fc.array(anyBehaviour, { minLength: 3, maxLength: 3 }), async (behaviours) => {
       const fixture = new ReplicaFixture();
@@ -231,7 +231,7 @@ test("three replicas in any order and mood: 200, 400 or 5xx as the count of each
   );
 });
 
-test("never a success without enough copies of every row, whatever replicas do and the ring becomes", async () => {
+test("never a success without enough copies of every row, whatever replicas do and the ring becomes [slow]", async () => {
   let successes = 0;
   await fc.assert(
     fc.property(

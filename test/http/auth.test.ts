@@ -101,7 +101,7 @@ test("an expired credential gets a 401 that says so, and only with its secret", 
   assert.equal(await push(person), "200 a");
 });
 
-test("a tenant header may be repeated, but not with another value", async (t) => {
+test("a tenant header may be repeated, but not with another value [slow]", async (t) => {
   const { port } = await start(t);
   const push = async (name: string, tenants: string[]): Promise<string> => {
     const headers = { ...bearer(name), "x-scope-orgid": tenants };

@@ -29,7 +29,7 @@ async function serving(body: () => Buffer | Readable) {
   return { ask, [Symbol.asyncDispose]: () => app.close() };
 }
 
-test("a large body arrives whole, compressed or not", async () => {
+test("a large body arrives whole, compressed or not [slow]", async () => {
   await using server = await serving(() => bodyOf(PARTS, new SystemClock()));
   const whole = Buffer.concat(PARTS);
   const plain = await server.ask("identity");

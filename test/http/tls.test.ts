@@ -60,7 +60,7 @@ test("a renewed certificate is served without a restart; an unusable one is not"
   assert.deepEqual(server.files.failures, []);
 });
 
-test("client_auth_type means what it means in Mimir", async (t) => {
+test("client_auth_type means what it means in Mimir [slow]", async (t) => {
   // Without a certificate, with one of our authority, with a stranger's.
   for (const [clientAuth, expected] of [
     ["RequestClientCert", [true, true, true]],

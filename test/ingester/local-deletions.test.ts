@@ -146,7 +146,7 @@ test("a block that is uploaded after the confirmation has its tombstones", async
   assert.equal((await readTombstones(world.bucket, "a", ulid))?.tombstones.size, 1);
 });
 
-test("a request whose tombstones do not fit is not confirmed, and holds up no start or upload", async () => {
+test("a request whose tombstones do not fit is not confirmed, and holds up no start or upload [slow]", async () => {
   const world = new World();
   world.memory = new ProcessMemory(88 * 2 ** 20);
   await world.start();

@@ -48,7 +48,7 @@ async function start(options: FixtureOptions = {}) {
   return { memory, fixture, push, seriesOf, fill, until };
 }
 
-test("the largest tenant's new series are refused, first for now and then for good; all else is stored", async () => {
+test("the largest tenant's new series are refused, first for now and then for good; all else is stored [slow]", async () => {
   const { memory, fixture, push, seriesOf, fill } = await start();
   const refusals = await fill("large");
   assert.equal(refusals[0]?.memory?.isFinal, false);
@@ -190,7 +190,7 @@ test("the samples of the largest tenant do not keep a new tenant out [slow]", as
   await fixture.during(fixture.ingester.stop());
 });
 
-test("tenants that do not fit are refused, also when they come at once, and the others get new series", async () => {
+test("tenants that do not fit are refused, also when they come at once, and the others get new series [slow]", async () => {
   const { memory, fixture, push } = await start();
   const names = Array.from({ length: 250 }, (_, i) => `t${i}`);
   const results = await Promise.allSettled(names.map((name) => push(name, 0, 1)));

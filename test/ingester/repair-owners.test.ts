@@ -137,7 +137,7 @@ test("and while a new owner has not noticed the gap [slow]", async () => {
   await assertThreeCopiesWhenSafe(cluster);
 });
 
-test("and while too few ingesters own keys to hold a quorum of copies", async () => {
+test("and while too few ingesters own keys to hold a quorum of copies [slow]", async () => {
   const cluster = await RepairCluster.start();
   await cluster.push("c", "t", samples("m", SERIES, [NOW]));
   for (const id of "ab") cluster.change(id, { readOnly: true });

@@ -120,7 +120,7 @@ test("a backlog is appended in order, so its counters get their zeros", async ()
   assert.deepEqual((await readMixed(fixture))["c"], expected["c"]);
 });
 
-test("a rebuilt head keeps the sender time, also one that changes during the rebuild", async () => {
+test("a rebuilt head keeps the sender time, also one that changes during the rebuild [slow]", async () => {
   for (const movesOn of [false, true]) {
     const { head, push, truncate } = await openHead();
     const at = (name: string, timeMs: number) => samples(name, 1, [timeMs]);

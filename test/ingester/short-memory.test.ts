@@ -75,7 +75,7 @@ test("a start whose heads do not fit names the cure, and loses nothing", async (
   assert.deepEqual(await again.read("t"), before);
 });
 
-test("a start whose tenants do not fit says so before it has opened them all", async () => {
+test("a start whose tenants do not fit says so before it has opened them all [slow]", async () => {
   const [files, clock] = [new MemoryFileSystem(), new TestClock(START)];
   const first = await IngesterFixture.start({ files, clock });
   for (let i = 0; i < 40; i++) await first.push(`t${i}`, longSeries(1, [START]));

@@ -77,7 +77,7 @@ class Scene {
   }
 }
 
-test("the warning ends when all have copied, and a restart is not safe before", async () => {
+test("the warning ends when all have copied, and a restart is not safe before [slow]", async () => {
   const scene = await Scene.start();
   await scene.assertKeepsWarning();
   assert.equal(scene.cluster.safety.verdict, "wait");
@@ -111,7 +111,7 @@ test("the warning stays while one ingester has not copied", async () => {
   await scene.assertCopiedWhenWarningEnds(5);
 });
 
-test("the warning stays if the only copy was lost", async () => {
+test("the warning stays if the only copy was lost [slow]", async () => {
   const scene = await Scene.start();
   scene.cluster.change("a", { lostDataAtMs: scene.cluster.clock.nowMs() });
   scene.quorum = TWO_COPIES;

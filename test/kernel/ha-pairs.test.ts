@@ -63,7 +63,7 @@ const labelled = fc
     return fc.shuffledSubarray(pairs, { minLength: pairs.length });
   });
 
-test("a series with both labels loses the replica label and names its pair; any other stays as it is", async () => {
+test("a series with both labels loses the replica label and names its pair; any other stays as it is [slow]", async () => {
   const kernel = newKernel();
   const plain = newKernel();
   await fc.assert(

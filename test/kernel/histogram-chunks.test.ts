@@ -70,7 +70,7 @@ test("new buckets stay in the chunk, and a counter reset starts the next", () =>
   );
 });
 
-test("Prometheus' chunks decode to what it was sent, and encode to the same bits", () => {
+test("Prometheus' chunks decode to what it was sent, and encode to the same bits [slow]", () => {
   for (const { messages, chunks } of histogramFixtures()) {
     const decoded = chunks.map(({ encoding, bytes }) => decodeHistogramChunk(encoding, bytes));
     const sent = messages.map((message) => decodeHistogram(message));

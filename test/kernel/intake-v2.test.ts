@@ -140,7 +140,7 @@ test("symbols may follow their series, and references may have three bytes", () 
   assert.deepEqual(rows.labels?.bytes, Uint8Array.from(canonicalLabels({ __name__: "m" })));
 });
 
-test("references are read where they change from one byte to two, and from two to three", () => {
+test("references are read where they change from one byte to two, and from two to three [slow]", () => {
   const labels = { __name__: "m", a: "1", b: "2", c: "3", d: "4", e: "5" };
   const kernel = newKernel();
   for (const boundary of [128, 16_384]) {
@@ -216,7 +216,7 @@ test("exemplars beyond a request's budget are counted, and its samples are kept"
   ]);
 });
 
-test("a histogram over the bucket limit gets the highest resolution that fits", async () => {
+test("a histogram over the bucket limit gets the highest resolution that fits [slow]", async () => {
   const kernel = newKernel();
   const exponential = anyHistogram.filter(({ schema }) => schema >= -4);
   await fc.assert(

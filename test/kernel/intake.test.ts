@@ -52,7 +52,7 @@ const seriesOf = fc
   .tuple(labelPairs, samplePairs)
   .map(([labels, samples]) => wireSeries(labels, samples));
 
-test("valid series become rows: id, token, samples bit for bit, known or not", async () => {
+test("valid series become rows: id, token, samples bit for bit, known or not [slow]", async () => {
   const kernel = newKernel();
   await fc.assert(
     fc.property(fc.array(seriesOf, { maxLength: 6 }), (all) => {
@@ -83,7 +83,7 @@ test("valid series become rows: id, token, samples bit for bit, known or not", a
   );
 });
 
-test("decoding again gives the wanted rows with canonical labels", async () => {
+test("decoding again gives the wanted rows with canonical labels [slow]", async () => {
   const kernel = newKernel();
   await fc.assert(
     fc.property(fc.array(seriesOf, { minLength: 1, maxLength: 6 }), fc.nat(63), (all, mask) => {

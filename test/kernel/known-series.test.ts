@@ -57,7 +57,7 @@ test("the table grows, forgets, sweeps what is idle, and stays within its limit"
   assert.equal(unknown(first), 3_000);
 });
 
-test("churn: the table answers as a plain set does", async () => {
+test("churn: the table answers as a plain set does [slow]", async () => {
   const kernel = newKernel();
   const touched = new Map<number, boolean>();
   const operation = fc.oneof(

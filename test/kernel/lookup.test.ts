@@ -179,7 +179,7 @@ function randomWindows(dice: Dice, times: Float64Array, intervalMs: number) {
   };
 }
 
-test("lookups give the results and sample counts of decoding, bit by bit", () => {
+test("lookups give the results and sample counts of decoding, bit by bit [slow]", () => {
   let lookups = 0;
   let total = 0;
   for (let seed = SEED; seed < SEED + 200; seed++) {
@@ -240,7 +240,7 @@ test("a series that was looked up can still run other functions, and give its co
   }
 });
 
-test("more time columns than the memo holds give right results in bounded memory", () => {
+test("more time columns than the memo holds give right results in bounded memory [slow]", () => {
   const kernelBytes = lookingUp.memoryBytes;
   const dice = new Dice(SEED);
   const query = { fn: "count_over_time", steps: 10_000, windows: windowsOf(0, 1, 700) } as const;
@@ -253,7 +253,7 @@ test("more time columns than the memo holds give right results in bounded memory
   assert.ok(lookingUp.memoryBytes - kernelBytes < 24 * 2 ** 20);
 });
 
-test("a damaged chunk gives some result or the decoder's error", () => {
+test("a damaged chunk gives some result or the decoder's error [slow]", () => {
   const errorOf = (kernel: QueryKernel, source: Source, query: Query) => {
     try {
       load(kernel, source, query);

@@ -21,7 +21,7 @@ function roundTrip(columns: Columns, label = "") {
   return chunks;
 }
 
-test("series of every shape come back bit by bit", () => {
+test("series of every shape come back bit by bit [slow]", () => {
   for (let seed = SEED; seed < SEED + 2000; seed++) {
     const random = new SeededRandom(seed);
     const count = [1, 2, 3, 255, 256, 257][seed % 12] ?? 1 + Math.floor(700 * random.float());
@@ -99,7 +99,7 @@ function summaryOf(values: readonly bigint[]) {
   };
 }
 
-test("chunks follow the format page, and their summaries are true", () => {
+test("chunks follow the format page, and their summaries are true [slow]", () => {
   const heads = new Set<number>();
   const pairs = ODD_BITS.flatMap((a) => ODD_BITS.map((b) => columnsOf(minutes(2), [a, b])));
   const random = Array.from({ length: 400 }, (_, i) =>

@@ -77,7 +77,7 @@ test("every cut of a block is refused, and so is anything after its end", async 
   );
 });
 
-test("a mutated block is refused or decodes as snappyjs decodes it", async () => {
+test("a mutated block is refused or decodes as snappyjs decodes it [slow]", async () => {
   await fc.assert(
     fc.property(
       bytes,

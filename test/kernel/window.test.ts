@@ -264,7 +264,7 @@ const ORDER_FREE: readonly WindowFunction[] = [
   ...(["changes", "resets", "idelta", "quantile_over_time"] as const),
 ];
 
-test("rate, increase and delta of regular scrapes do not depend on the steps before", async () => {
+test("rate, increase and delta of regular scrapes do not depend on the steps before [slow]", async () => {
   const kernel = new QueryKernel();
   const rarely = fc.array(fc.nat(199), { maxLength: 4 });
   const lengthMs = fc.constantFrom(0, 5000, 15_000, 30_000, 60_000, 70_000, 300_000);

@@ -74,7 +74,7 @@ test("decodes what the twin encodes, bit for bit", async () => {
   );
 });
 
-test("regular scrapes decode for every width and place of the changing bits", () => {
+test("regular scrapes decode for every width and place of the changing bits [slow]", () => {
   const kernel = new QueryKernel();
   const timestampsMs = BigInt64Array.from({ length: 20 }, (_, i) => 15_000n * BigInt(i));
   for (let width = 1n; width <= 64n; width++) {
@@ -228,7 +228,7 @@ test("times that do not grow, foreign encodings and broken lengths are errors", 
   );
 });
 
-test("damaged chunks never trap and never give wrong order", async () => {
+test("damaged chunks never trap and never give wrong order [slow]", async () => {
   const kernel = new QueryKernel();
   await fc.assert(
     fc.property(

@@ -101,7 +101,7 @@ for (const path of ["", "prefix", TENANT, BLOCK, `${BLOCK}/chunks`, `${BLOCK}/ch
   }
 }
 
-test("a tenant cannot be listed without its own folders, but can without another program's", async () => {
+test("a tenant cannot be listed without its own folders, but can without another program's [slow]", async () => {
   for (const name of ["markers", "downsampled", "downsampled/markers"]) {
     const { root, ours } = await linked(`${TENANT}/notes`);
     assert.equal((await listTenant(ours, TENANT)).blocks.size, 0);

@@ -38,13 +38,13 @@ async function list(options: Partial<S3Options>): Promise<string[]> {
   }
 }
 
-test("a gateway's path, and a host that is named like the bucket, are used as they are", async () => {
+test("a gateway's path, and a host that is named like the bucket, are used as they are [slow]", async () => {
   for (const endpoint of ["s3.test/", "metrics.test", "metrics.test/s3", "metrics.test/s3/"]) {
     assert.deepEqual(await list({ endpoint }), ["a"], endpoint);
   }
 });
 
-test("an endpoint that includes the bucket is refused, with the endpoint to write", async () => {
+test("an endpoint that includes the bucket is refused, with the endpoint to write [slow]", async () => {
   const message =
     /blocks_storage\.s3\.endpoint includes the bucket, write only http:\/\/s3\.test\b/;
   for (const options of [

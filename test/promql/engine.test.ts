@@ -70,7 +70,7 @@ test("two series whose labels were left out are still two series", () => {
   );
 });
 
-test("each answer has the times of its own grid, whatever was answered before", () => {
+test("each answer has the times of its own grid, whatever was answered before [slow]", () => {
   const timesOf = (options: QueryOptions): number[] =>
     JSON.parse(json(ask("m_total", counters(1), options))).result[0].values.map(
       ([time]: [number]) => time,

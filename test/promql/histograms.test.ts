@@ -137,7 +137,7 @@ test("a zero loses to any other sample at its time, whichever chunk is the earli
   }
 });
 
-test("a stale marker loses to any sample at its time, in queries and in merges", () => {
+test("a stale marker loses to any sample at its time, in queries and in merges [slow]", () => {
   const types = [
     (count: number) => count,
     (count: number) => (count === 0 ? histogram() : counted(count)),

@@ -31,7 +31,7 @@ const STORED = {
   c: [series({ __name__: "down", job: "x" }, 8)],
 };
 
-test("queries see all series and choose by __tenant_id__", async () => {
+test("queries see all series and choose by __tenant_id__ [slow]", async () => {
   await using api = queryFixture([new MemoryQueryable(STORED)]);
   const ask = async (query: string, tenant: string): Promise<unknown> => {
     const path = `query?time=${NOW_S}&query=${encodeURIComponent(query)}`;
@@ -121,7 +121,7 @@ test("who may not be asked together", async () => {
   assert.match((await refused("a|..")) ?? "", /unsafe/);
 });
 
-test("the answer for several tenants is the union of theirs, each with its name", async () => {
+test("the answer for several tenants is the union of theirs, each with its name [slow]", async () => {
   const labels = fc
     .dictionary(
       fc.constantFrom("__name__", "job", "zone", "_a", "__tenant_id__", "original___tenant_id__"),

@@ -140,7 +140,7 @@ test("copies of replicas are deduplicated as their raw blocks are [slow]", async
   await compare("replicas", 0.5);
 });
 
-test("labels and series are those of the days asked for, also out of a merged copy", async () => {
+test("labels and series are those of the days asked for, also out of a merged copy [slow]", async () => {
   const { both, copied, raw, expireRaw } = twins();
   const pods = Array.from({ length: DAYS }, (_, day) => ({
     labels: { __name__: "m", pod: `pod-${day}`, [`day_${day}`]: "yes" },

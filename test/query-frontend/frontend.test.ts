@@ -188,7 +188,7 @@ const RECENT: Question = {
   endMs: NOW_MS - 10 * MINUTE_MS,
 };
 
-test("steps inside the out-of-order window are kept for ten minutes, until they were calculated outside of it", async () => {
+test("steps inside the out-of-order window are kept for ten minutes, until they were calculated outside of it [slow]", async () => {
   await using fixture = opened();
   const asked: number[] = [];
   for (const minutes of [0, 9, 1, 9, 1, 10, 10, 24 * 60]) {

@@ -19,7 +19,7 @@ function fixture() {
   return { registry, tenants, query, users };
 }
 
-test("5,000 tenants that only query get a bounded number of labels, and all queries are counted", async () => {
+test("5,000 tenants that only query get a bounded number of labels, and all queries are counted [slow]", async () => {
   const { registry, query, users } = fixture();
   for (let i = 0; i < 5000; i++) query(`t${i}`);
   assert.equal((await users()).size, EMPTY_TENANTS_MAX + 1);
@@ -35,7 +35,7 @@ test("a tenant with data gets its own label in spite of them, but no combination
   assert.deepEqual([found.has("real"), found.has("a|b")], [true, false]);
 });
 
-test("idle tenants lose their series and make room for new ones", async () => {
+test("idle tenants lose their series and make room for new ones [slow]", async () => {
   const { tenants, query, users } = fixture();
   for (let i = 0; i < EMPTY_TENANTS_MAX; i++) query(`t${i}`, i % 2);
   await tenants.sweep();
@@ -48,7 +48,7 @@ test("idle tenants lose their series and make room for new ones", async () => {
   assert.equal((await users()).has(OTHER_TENANTS), false);
 });
 
-test("a rule with one source tenant is counted under that tenant's name", async () => {
+test("a rule with one source tenant is counted under that tenant's name [slow]", async () => {
   const { registry, query, users } = fixture();
   for (let i = 0; i < EMPTY_TENANTS_MAX; i++) query(`t${i}`);
   for (const user of ["a|a", "a|a", "a"]) query(user, 1);

@@ -37,7 +37,7 @@ for (const [since, happen] of Object.entries({
   });
 }
 
-test("a restore is noticed under new names, with a clock that has gone back, and after empty disks", async () => {
+test("a restore is noticed under new names, with a clock that has gone back, and after empty disks [slow]", async () => {
   const { start } = newSite();
   const first = await start();
   await first.stop();

@@ -75,7 +75,7 @@ test("whatever was acknowledged is heard if the query has heard enough [slow]", 
   assert.ok(enough > 100, `only ${enough} of the queries had enough`);
 });
 
-test("all answer: it is enough, unless too many were missing from the start", async () => {
+test("all answer: it is enough, unless too many were missing from the start [slow]", async () => {
   await fc.assert(
     fc.property(anyMembers, anyViewOptions, (members, options) => {
       const view = new RingView(members, options);

@@ -85,7 +85,7 @@ test("groups are stored, read back unchanged and deleted, as Grafana and mimirto
   await stop();
 });
 
-test("a group that no URL can name is refused", async () => {
+test("a group that no URL can name is refused [slow]", async () => {
   const { call, stop } = await start();
   for (const name of [".", ".."]) {
     const posted = await call("POST", `${CONFIG}/n`, { name, rules: [{ record: "r", expr: "1" }] });
@@ -96,7 +96,7 @@ test("a group that no URL can name is refused", async () => {
   await stop();
 });
 
-test("the tenant's Alertmanagers are listed before any alert is sent, without credentials", async () => {
+test("the tenant's Alertmanagers are listed before any alert is sent, without credentials [slow]", async () => {
   const { data, stop } = await start([
     "-ruler.alertmanager-url=http://u:secret@a:9093/am,https://b",
   ]);
@@ -151,7 +151,7 @@ test("limits and protected namespaces refuse a change; a replacement is allowed 
   await stop();
 });
 
-test("changing rules needs the scope `rules`, and source tenants must be readable", async () => {
+test("changing rules needs the scope `rules`, and source tenants must be readable [slow]", async () => {
   const disk = new MemoryFileSystem();
   const credentials = [
     { name: "others", tenants: ["*"], scopes: ["read", "write", "admin"] },

@@ -27,7 +27,7 @@ test("stale markers do not depend on where steps end, also after an evaluation o
   }
 });
 
-test("a backfill fails if its rules return nothing, as for a mistyped tenant", async () => {
+test("a backfill fails if its rules return nothing, as for a mistyped tenant [slow]", async () => {
   const rig = new Rig();
   await rig.store([RULE]);
   rig.script = () => pods();
@@ -35,7 +35,7 @@ test("a backfill fails if its rules return nothing, as for a mistyped tenant", a
   await rig.run(1, /returned no series/, "--dry-run");
 });
 
-test("a rule does not see this time's samples of the later rules that are left out", async () => {
+test("a rule does not see this time's samples of the later rules that are left out [slow]", async () => {
   const rig = new Rig();
   const [before, after] = [
     { record: "before", expr: "1" },

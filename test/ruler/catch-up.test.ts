@@ -260,8 +260,8 @@ async function assertCopied(
   assert.deepEqual([copies.length, world.sent], [48 - missed, []]);
 }
 
-test("a reader waits for an input whose last sample is at the edge of the lookback", () =>
+test("a reader waits for an input whose last sample is at the edge of the lookback [slow]", () =>
   assertCopied(180, 70, { at: 1280, down: 12 }));
 
-test("a slow group that skips after a downtime costs its readers samples, but starts no alert", () =>
+test("a slow group that skips after a downtime costs its readers samples, but starts no alert [slow]", () =>
   assertCopied(60, 45, { at: 1206, down: 150, missed: 1 }));

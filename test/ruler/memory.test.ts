@@ -39,7 +39,7 @@ for (const [kind, rule] of Object.entries({
   });
 }
 
-test("rules that each fit stop at the tenant's room, and a smaller tenant's alerts still fire", async () => {
+test("rules that each fit stop at the tenant's room, and a smaller tenant's alerts still fire [slow]", async () => {
   const world = new World();
   const memory = new ProcessMemory(8 * MIB);
   world.scripts.set("some", () => many(100));
@@ -80,7 +80,7 @@ test("rules leave a small tenant's series room when large heads have filled the 
   assert.ok(memory.roomFor("small") > MIB);
 });
 
-test("stored alerts that do not fit a smaller process are not loaded", async () => {
+test("stored alerts that do not fit a smaller process are not loaded [slow]", async () => {
   const world = new World();
   world.scripts.set("big", () => many(5000));
   await world.start("a");

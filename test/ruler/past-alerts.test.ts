@@ -73,7 +73,7 @@ test("nor is it by an owner that takes over the catch-up", async () => {
   assert.deepEqual(starts(world), [10, 250]);
 });
 
-test("an alert that has fired again does not expire while an input interrupts the catch-up", async () => {
+test("an alert that has fired again does not expire while an input interrupts the catch-up [slow]", async () => {
   const world = await afterDowntime({
     isOneGroup: true,
     fails: (second) => second > 924 && second < 1400,

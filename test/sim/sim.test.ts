@@ -12,7 +12,7 @@ import { run, runPlan } from "./run.ts";
 import { PEACE } from "./scenario.ts";
 
 for (const seed of [8, 23, 40]) {
-  test(`seed ${seed}: nothing acknowledged is lost, the cluster finds itself again${seed === 40 ? " [slow]" : ""}`, async () => {
+  test(`seed ${seed}: nothing acknowledged is lost, the cluster finds itself again${seed === 8 ? "" : " [slow]"}`, async () => {
     const { faults, acknowledged } = await runPlan(planFaults(seed), SILENT);
     assert.deepEqual(faults, []);
     assert.ok(acknowledged > 0);

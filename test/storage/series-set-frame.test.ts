@@ -70,7 +70,7 @@ function columns(
   return { timestampsMs: BigInt64Array.from(times), values: Float64Array.from(values) };
 }
 
-test("a set comes back as it was, column by column", async () => {
+test("a set comes back as it was, column by column [slow]", async () => {
   await fc.assert(
     fc.property(sets, (set) => {
       const bytes = encodeSeriesSet(set);

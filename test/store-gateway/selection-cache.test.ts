@@ -44,7 +44,7 @@ test("a select stops before it reads more bytes of chunks than its hint allows, 
   await gateway.select("t", { ...request, hints });
 });
 
-test("a new selector reads no page of a header that another has read", async () => {
+test("a new selector reads no page of a header that another has read [slow]", async () => {
   const { gateway, bucket, files } = newGateway();
   await putBlock(bucket, BLOCK, fixtures(2000, 1));
   const request = { ...EVERYTHING, matchers: UP, blocks: [BLOCK.ulid] };
@@ -55,7 +55,7 @@ test("a new selector reads no page of a header that another has read", async () 
   assert.deepEqual(readSeriesSet(answer), expected);
 });
 
-test("a merged answer shares no memory with the cache, also if one block has all of it", async () => {
+test("a merged answer shares no memory with the cache, also if one block has all of it [slow]", async () => {
   for (const second of [fixtures(4, 300, 7_200_000), fixtures(4), fixtures(2).slice(1)]) {
     const { gateway, bucket } = newGateway({ isCached: false });
     const blocks = [ulid(1), ulid(2)];

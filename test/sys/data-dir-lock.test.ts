@@ -90,7 +90,7 @@ test("a takeover that died half-way does not bar the next one", async () => {
   });
 });
 
-test("of many that find a stale lock exactly one gets it", async () => {
+test("of many that find a stale lock exactly one gets it [slow]", async () => {
   for (let round = 0; round < 20; round++) {
     await inFolder(async (folder) => {
       await writeFile(join(folder, "~muninn.lock"), lockOf(999_999_999, ""));

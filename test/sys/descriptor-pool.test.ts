@@ -31,7 +31,7 @@ async function textOf(handle: FileHandle): Promise<string> {
   return bytes.toString("utf8", 0, await handle.read(bytes, 0));
 }
 
-test("100 files are written and read at once on 3 descriptors", async (t) => {
+test("100 files are written and read at once on 3 descriptors [slow]", async (t) => {
   const names = Array.from({ length: 100 }, (_, i) => `f${i}`);
   const root = await folderWith(t, names);
   const files = new NodeFileSystem(3);

@@ -47,7 +47,7 @@ test("nobody there, and an answer that does not end, are errors that say so", as
   );
 });
 
-test("an answer without end is cut off", async (context) => {
+test("an answer without end is cut off [slow]", async (context) => {
   const chunk = Buffer.alloc(1 << 20);
   const url = await serve(context, (_request, response) => {
     const more = (): void => {

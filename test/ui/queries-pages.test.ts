@@ -129,7 +129,7 @@ test("what queries cost: by text, by tenant, one by one", async () => {
   assert.equal(json.recent[1].error, "too <b>much</b>");
 });
 
-test("a request that names tenants sees their queries only", async () => {
+test("a request that names tenants sees their queries only [slow]", async () => {
   const queries = fakeQueries();
   for (const [index, tenant] of ["a", "ab", "b", "a|b"].entries()) {
     queries.ask(tenant, `secret_${index}`);

@@ -9,7 +9,7 @@ const text = fc.string({
   maxLength: 4,
 });
 
-test("a list in steps is what JSON.stringify writes, and is read back whatever its texts look like", async () => {
+test("a list in steps is what JSON.stringify writes, and is read back whatever its texts look like [slow]", async () => {
   await fc.assert(
     fc.property(fc.array(text, { maxLength: 8 }), fc.nat(3000), (some, times) => {
       const items = Array.from({ length: times }, () => some).flat();

@@ -90,7 +90,7 @@ test("a read hides the points that end in a deletion's range", () => {
   assert.equal(cuts.within({ minTimeMs: 0, maxTimeMs: FROM_MS - 1023 }).areNone, false);
 });
 
-test("an ingester deletes the points that end in the range", async () => {
+test("an ingester deletes the points that end in the range [slow]", async () => {
   const bucket = new MemoryBucket();
   const fixture = await IngesterFixture.start({
     bucket,

@@ -175,7 +175,7 @@ test("the newest sample is not enough where it may be a deleted one", async () =
   );
 });
 
-test("delete_series ends at the bucket's time on a process whose clock is wrong", async () => {
+test("delete_series ends at the bucket's time on a process whose clock is wrong [slow]", async () => {
   const YEAR_MS = 365 * 86_400_000;
   for (const [aheadMs, usedMs] of [
     [YEAR_MS, 0],

@@ -147,7 +147,7 @@ test("a backup has a tenant whose first block comes from its own flush", async (
   assert.deepEqual(await contents(to, "new/"), await contents(from, "new/"));
 });
 
-test("a compaction before any request loses nothing, and no mark comes without its replacement", async () => {
+test("a compaction before any request loses nothing, and no mark comes without its replacement [slow]", async () => {
   for (const deletes of [false, true]) {
     for (let step = 0, isReached = true; isReached; step++) {
       const [from, to] = [await source(), new MemoryBucket()];
@@ -171,7 +171,7 @@ test("a compaction before any request loses nothing, and no mark comes without i
   }
 });
 
-test("a copy that fails at any request has only whole blocks, and resumes", async () => {
+test("a copy that fails at any request has only whole blocks, and resumes [slow]", async () => {
   const from = await source();
   for (let step = 0; ; step++) {
     const to = new MemoryBucket();
@@ -242,7 +242,7 @@ test("a restore gives the last update, and the backup keeps the rest until --del
   assert.deepEqual(left, expected);
 });
 
-test("an update that fails at any request loses no block that it sets aside", async () => {
+test("an update that fails at any request loses no block that it sets aside [slow]", async () => {
   for (let step = 0, isDone = false; !isDone; step++) {
     const [from, to, restored] = [await source(), new MemoryBucket(), new MemoryBucket()];
     await copy(from, to, { isBackup: true });

@@ -86,7 +86,7 @@ test("a dry run checks the time range of more blocks than one cleanup does [slow
   assert.match((await run("dry-run")).out, new RegExp(`${block} +mark `));
 });
 
-test("restore unmarks a block, warns if the settings expire it again, and fails once it is gone", async () => {
+test("restore unmarks a block, warns if the settings expire it again, and fails once it is gone [slow]", async () => {
   const { tenant, block, run } = await fixture();
   tenant.limits = { ...tenant.limits, compactorBlocksRetentionPeriodMs: DAY_MS };
   await compactAndClean(tenant);

@@ -95,7 +95,7 @@ credentials:
 # The end.
 `;
 
-test("revoke and expire keep the comments, and change no other entry", async () => {
+test("revoke and expire keep the comments, and change no other entry [slow]", async () => {
   for (const order of ["abc", "cba", "bac"]) {
     const { disk, read, listed } = await fileWith(COMMENTED);
     let left: { name: string }[] = await listed();
@@ -185,7 +185,7 @@ test("a flag that is given twice is refused, and a name may be help", async () =
   );
 });
 
-test("of commands that run at once, each succeeds only if its change is in the file", async () => {
+test("of commands that run at once, each succeeds only if its change is in the file [slow]", async () => {
   for (let lag = 0; lag < 30; lag++) {
     const disk = new MemoryFileSystem();
     const add = async (name: string, turns: number): Promise<string> => {

@@ -75,7 +75,7 @@ const LINE = {
   samples: Array.from({ length: 1440 }, (_, i) => [START_MS + 60_000 * i, i] as const),
 };
 
-test("lossless copies become day blocks with every sample, without deleted ones", async () => {
+test("lossless copies become day blocks with every sample, without deleted ones [slow]", async () => {
   const { tenant, all } = await tenantWith(historySeries(SEED, 2));
   const limits = { compactorDownsamplingEnabled: true, compactorRetentionRawMs: DAY_MS };
   tenant.limits = { ...tenant.limits, ...limits };
@@ -99,7 +99,7 @@ test("lossless copies become day blocks with every sample, without deleted ones"
   assert.deepEqual(part.samples, where(all, isWanted));
 });
 
-test("replicas are merged, tombstones apply, and external labels join the series", async () => {
+test("replicas are merged, tombstones apply, and external labels join the series [slow]", async () => {
   const { tenant, all } = await tenantWith([LINE]);
   await uploadDays(tenant, [LINE]);
   assert.deepEqual((await exported(tenant)).samples, all);
@@ -117,7 +117,7 @@ test("replicas are merged, tombstones apply, and external labels join the series
   assert.deepEqual(Object.values(samples), [[[START_MS, "0"]]]);
 });
 
-test("where only hourly data is left, its means are written, with a warning", async () => {
+test("where only hourly data is left, its means are written, with a warning [slow]", async () => {
   const { tenant } = await tenantWith([LINE]);
   tenant.limits = {
     ...tenant.limits,

@@ -41,7 +41,7 @@ test("a rules test that would run on is refused before it begins", async () => {
   assert.equal((await rulesTest("1m", "1m", "1+1x1000000000", "1h")).status, 0);
 });
 
-test("an import refuses a meta.json of 50 MB", async () => {
+test("an import refuses a meta.json of 50 MB [slow]", async () => {
   const meta = `{"compaction":{"sources":[${"1,".repeat(25_000_000)}1]}}`;
   const rig = new Rig();
   await rig.write("data/meta.json", meta);
@@ -50,7 +50,7 @@ test("an import refuses a meta.json of 50 MB", async () => {
   assert.match(text, /meta\.json is larger than 16777216 bytes/);
 });
 
-test("a meta.json of many small values is refused before it is parsed, or at the first", () => {
+test("a meta.json of many small values is refused before it is parsed, or at the first [slow]", () => {
   const withSources = (items: string): Uint8Array =>
     Buffer.from(
       `{"version":1,"ulid":"u","minTime":0,"maxTime":1,"compaction":{"sources":[${items}"a"]}}`,

@@ -50,7 +50,7 @@ function cluster(silent: readonly string[], settings: Partial<ClusterSettings> =
   return new SimulatedMembers({ instances, others, ...settings });
 }
 
-test("list has a row for each instance", async () => {
+test("list has a row for each instance [slow]", async () => {
   const { code, out } = await run(cluster(["i-003"]), "ring list");
   assert.equal(code, 0);
   const lines = out.split("\n");
@@ -92,7 +92,7 @@ test("status says states and quorum", async () => {
   );
 });
 
-test("evict takes a dead instance out and waits until all members know", async () => {
+test("evict takes a dead instance out and waits until all members know [slow]", async () => {
   const members = cluster(["i-003"], { hosts: ["a", "b"], gossipMs: 3000 });
   const words =
     "ring evict --url=http://a --url=http://b --ring-name=ingester --instance-id=i-003 --address=i-003.example:9095";
@@ -128,7 +128,7 @@ test("evict clears every ring of the dead process, but no sidecar and no live na
   assert.ok(members.knows("a", other.id, "distributor"));
 });
 
-test("evict clears the other rings after the ingester has gone, and only a named ring", async () => {
+test("evict clears the other rings after the ingester has gone, and only a named ring [slow]", async () => {
   const members = cluster(["i-003"]);
   await run(members, "ring evict --instance-id=i-003 --ring-name=ingester");
   assert.ok(members.knows("a", "i-003", "ruler"));
@@ -173,7 +173,7 @@ test("wait ends at its deadline, when waiting cannot help, and at once on a 401"
   await assert.rejects(run(members, "ring wait"), /401 no .*--token-file or MUNINN_TOKEN/);
 });
 
-test("evict says which members do not know after the timeout", async () => {
+test("evict says which members do not know after the timeout [slow]", async () => {
   const members = cluster(["i-003"], { hosts: ["a", "b", "c"], gossipMs: HOUR });
   members.down.add("c");
   const words =
@@ -407,7 +407,7 @@ test("a hostile server cannot write to the terminal", async () => {
   }
 });
 
-test("an instance that gossip has declared dead is down before its heartbeat times out", async () => {
+test("an instance that gossip has declared dead is down before its heartbeat times out [slow]", async () => {
   const members = cluster([]);
   members.gossip.set("i-003", "dead");
   const status = await run(members, "ring status");

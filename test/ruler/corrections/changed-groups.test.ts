@@ -94,7 +94,7 @@ for (const [how, rename] of Object.entries(RENAMES)) {
     }));
 }
 
-test("steps that were dirty at a rename are corrected, and their readers follow", () =>
+test("steps that were dirty at a rename are corrected, and their readers follow [slow]", () =>
   Site.run([], async (site) => {
     const reader = { record: "reader", expr: "sum_over_time(r[20s])" };
     await site.put([COUNT], { interval: "30s" });
@@ -108,7 +108,7 @@ test("steps that were dirty at a rename are corrected, and their readers follow"
     await site.assertRight(reader, 40, 200, "reader");
   }));
 
-test("the steps of a deleted group keep their values if no other group has its rules", () =>
+test("the steps of a deleted group keep their values if no other group has its rules [slow]", () =>
   Site.run([], async (site) => {
     await site.put([COUNT]);
     await site.put([{ ...COUNT, labels: { team: "x" } }], { name: "h" });

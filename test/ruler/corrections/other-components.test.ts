@@ -36,7 +36,7 @@ test("an imported block corrects the steps that read it", () =>
     await site.assertRight(COUNT, 15, 250);
   }));
 
-test("no revision is written while a member of release 0.5.0 is alive, and the steps are corrected afterwards", (t) =>
+test("no revision is written while a member of release 0.5.0 is alive, and the steps are corrected afterwards [slow]", (t) =>
   Site.run([], async (site) => {
     const rings = site.app.parts.rings ?? assert.fail("it has rings");
     const { instance } = rings.ingester.view.members[0]!;

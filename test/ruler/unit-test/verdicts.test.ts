@@ -26,7 +26,7 @@ async function run(files: Record<string, string>, ...words: readonly string[]) {
   return { status, out: out.join("\n"), err: err.join("\n"), fileSystem };
 }
 
-test("the verdicts are promtool's", async () => {
+test("the verdicts are promtool's [slow]", async () => {
   const wrong: string[] = [];
   for (const { name, passes, files, flags } of CASES) {
     const { status, out } = await run(files, ...flags);

@@ -32,7 +32,7 @@ const series = fc
     chunks.sort((a, b) => Number(a.columns.timestampsMs[0]) - Number(b.columns.timestampsMs[0])),
   );
 
-test("merged chunks hold the samples of all, in order, without overlap", async () => {
+test("merged chunks hold the samples of all, in order, without overlap [slow]", async () => {
   const merger = new ChunkMerger();
   await fc.assert(
     fc.property(

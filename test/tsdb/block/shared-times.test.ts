@@ -94,7 +94,7 @@ test("equal times are shared, and regular or unique ones cost nothing more", asy
   }
 });
 
-test("the times of a series' 32 days take one more read", async () => {
+test("the times of a series' 32 days take one more read [slow]", async () => {
   const series = scraped(3, 5, 32);
   const reads: string[] = [];
   const block = await losslessCopy(series, reads);
@@ -266,7 +266,7 @@ test("a lossless copy's long chunk takes one read", async () => {
   assert.equal(reads.length, 1);
 });
 
-test("a scan's batches stay small though shared times make chunks grow", async () => {
+test("a scan's batches stay small though shared times make chunks grow [slow]", async () => {
   const block = await losslessCopy(sparse(1000));
   const sizes: number[] = [];
   for await (const { set } of block.scan()) sizes.push(set.data.length);

@@ -25,7 +25,7 @@ function idsOf(set: EncodedSeriesSet): string[] {
   return labelSetsOf(set).map((labels) => labelValue(labels, "id"));
 }
 
-test("matchers over thousands of values are evaluated in slices", async () => {
+test("matchers over thousands of values are evaluated in slices [slow]", async () => {
   const clock = new SteppingClock(10);
   const budget = new TimeSlicer(clock).budgetFor("a", undefined);
   const matchers: Matcher[] = [

@@ -62,7 +62,7 @@ test("deleted samples are in no answer and go with the next rewrite [slow]", asy
   );
 });
 
-test("the file holds what was put in, and notices damage", async () => {
+test("the file holds what was put in, and notices damage [slow]", async () => {
   await fc.assert(
     fc.property(fc.dictionary(fc.nat(10 ** 6).map(String), ranges), fc.nat(), (byRef, at) => {
       const tombstones = new Map(Object.entries(byRef).map(([ref, all]) => [Number(ref), all]));

@@ -80,7 +80,7 @@ function mayBeCorrupt(read: () => void): void {
   }
 }
 
-test("damaged chunks are read or refused, by blocks and by queries", async () => {
+test("damaged chunks are read or refused, by blocks and by queries [slow]", async () => {
   const all = finish(queryWindows(set, RESOLUTION_MS, AGGREGATES));
   const kernel = new QueryKernel();
   const everything = { minTimeMs: -1e15, maxTimeMs: 1e15, keepStale: false };

@@ -21,7 +21,7 @@ const wide = (buckets: number, count: number) =>
 const named = (prefix: string, length: number, samples: readonly MixedSample[]): MixedSeries =>
   Object.fromEntries(Array.from({ length }, (_, i) => [`${prefix}${i}`, samples]));
 
-test("histograms pushed during a rebuild are kept: new buckets, resets and out-of-order samples", async () => {
+test("histograms pushed during a rebuild are kept: new buckets, resets and out-of-order samples [slow]", async () => {
   const live = await openHead();
   const expected: Record<string, MixedSample[]> = {};
   const push = (series: MixedSeries): void => {

@@ -184,7 +184,7 @@ test("a checkpoint by a release that keeps no marks is no loss", async () => {
   assert.equal(await verdict(machine, "1"), "whole");
 });
 
-test("a torn last record is cut off, wherever it was torn", async () => {
+test("a torn last record is cut off, wherever it was torn [slow]", async () => {
   const whole = await (await written()).files.readFile(segmentPath(1));
   const [last, end] = (await offsets(await written())).slice(-2) as [number, number];
   for (let sizeBytes = last; sizeBytes < end; sizeBytes++) {
@@ -415,7 +415,7 @@ test("quarantine of a missing segment, of a whole one, and of the last one", asy
   assert.equal(again.records.at(-1)?.segment, last + 1);
 });
 
-test("damage at a random place is reported, or is a torn end: never passed over", async () => {
+test("damage at a random place is reported, or is a torn end: never passed over [slow]", async () => {
   const { machine, records } = await manySegments();
   const names = (await machine.files.list(WAL_DIRECTORY)).filter((name) => name !== START_MARK);
   const contents = await Promise.all(

@@ -192,7 +192,7 @@ for (const sync of ["interval", "commit"] as const) {
   });
 }
 
-test("killed while it moves records to a new segment: those acknowledged before are there", async () => {
+test("killed while it moves records to a new segment: those acknowledged before are there [slow]", async () => {
   for (let partialBytes = 0; partialBytes < 90; partialBytes++) {
     const machine = new WalMachine();
     const { wal } = await machine.start();
@@ -238,7 +238,7 @@ test("a failed fdatasync while segments wait: all records stay, in order, with t
   );
 });
 
-test("killed, started again, then a power cut: what the killed one had not synced is not torn", async () => {
+test("killed, started again, then a power cut: what the killed one had not synced is not torn [slow]", async () => {
   for (let seed = 0; seed < 60; seed++) {
     const first = new WalMachine();
     const { wal } = await first.start({ sync: "interval" });

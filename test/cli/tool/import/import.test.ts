@@ -21,7 +21,7 @@ async function rigWithBlocks(...limits: ConstructorParameters<typeof Rig>): Prom
 
 const uploadsOf = (rig: Rig): string[] => rig.events.filter((line) => line.includes("/files?"));
 
-test("a long block becomes blocks of one day and a bounded size, without its deleted samples", async () => {
+test("a long block becomes blocks of one day and a bounded size, without its deleted samples [slow]", async () => {
   const rig = new Rig();
   rig.partBytesMax = 200;
   const samples = hourly(5, 48);
@@ -101,7 +101,7 @@ test("an import of a tenant's folder fails if it leaves out downsampled/", async
   assert.deepEqual([code, /data\/downsampled is left out.*export/.test(text)], [1, true]);
 });
 
-test("a repeat sends no file, and an interrupted import resumes after its last block", async () => {
+test("a repeat sends no file, and an interrupted import resumes after its last block [slow]", async () => {
   const rig = await rigWithBlocks();
   let starts = 0;
   rig.proxy = (request, pass) => {
@@ -129,7 +129,7 @@ test("a repeat sends no file, and an interrupted import resumes after its last b
   assert.deepEqual(uploadsOf(rig), []);
 });
 
-test("lost responses, a busy server and a lagging clock are waited out, with progress", async () => {
+test("lost responses, a busy server and a lagging clock are waited out, with progress [slow]", async () => {
   const rig = await rigWithBlocks();
   const answered = new Set<string>();
   const troubles = [
@@ -150,7 +150,7 @@ test("lost responses, a busy server and a lagging clock are waited out, with pro
   assert.equal((await rig.stored()).series["__name__=up"]?.length, 9);
 });
 
-test("blocks that Prometheus deletes meanwhile are still read, and replaced ones are not", async () => {
+test("blocks that Prometheus deletes meanwhile are still read, and replaced ones are not [slow]", async () => {
   const rig = await rigWithBlocks();
   const parent = { ulid: "01HZZZZZZZZZZZZZZZZZZZZZZ1", minTimeMs: 0, maxTimeMs: 1 };
   await rig.block(4, [[UP, hourly(10, 1)]], { parents: [parent] });
@@ -176,7 +176,7 @@ test("a corrupt block stops the import before any upload", async () => {
   assert.doesNotMatch(text, /The counts match/);
 });
 
-test("what retention would delete is named before the first upload", async () => {
+test("what retention would delete is named before the first upload [slow]", async () => {
   const rig = await rigWithBlocks({ compactorBlocksRetentionPeriodMs: 15 * DAY_MS });
   await rig.block(4, [[{ __name__: "long" }, [...hourly(16, 1), ...hourly(14, 1)]]]);
   const warning = /retention deletes the samples from 2024-09-04T12:00:00Z to 2024-09-19T12:00:00Z/;
@@ -226,7 +226,7 @@ test("a server's default refusal prints its cure, also in a dry run", async () =
   }
 });
 
-test("plausible arguments work or name their cause", async () => {
+test("plausible arguments work or name their cause [slow]", async () => {
   const rig = await rigWithBlocks();
   await rig.write("data/wal/00000000", "");
   await rig.write("muninn/wal/~wal-id", "");
@@ -263,7 +263,7 @@ test("plausible arguments work or name their cause", async () => {
   }
 });
 
-test("what would double the samples or series of an HA pair is named before the first upload", async () => {
+test("what would double the samples or series of an HA pair is named before the first upload [slow]", async () => {
   const rig = await rigWithBlocks({ acceptHaSamples: true });
   const pair = ["--external-label=cluster=c", "--external-label=__replica__=a", "--dry-run"];
   assert.match((await rig.run("data", ...pair)).text, /Import only one replica of the pair/);
@@ -280,7 +280,7 @@ test("what would double the samples or series of an HA pair is named before the 
   assert.match(blind.text, /warning: .*__replica__ is kept.*--external-label=__replica__=/);
 });
 
-test("a long wait for a validation is explained, once", async () => {
+test("a long wait for a validation is explained, once [slow]", async () => {
   const rig = await rigWithBlocks();
   let polls = 0;
   rig.proxy = async (_request, pass) => {

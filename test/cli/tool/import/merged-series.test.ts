@@ -52,13 +52,13 @@ test("two values for one time are a loss, whatever their types [slow]", async ()
   }
 });
 
-test("equal values, and a stale marker beside a sample, are no loss", async () => {
+test("equal values, and a stale marker beside a sample, are no loss [slow]", async () => {
   for (const output of await imports([1, Number.NaN, "stale"], [1, Number.NaN, 3])) {
     assert.match(output, /^0: .*Merged 3 samples.*The counts match/s);
   }
 });
 
-test("in different blocks they are a loss if their times overlap", async () => {
+test("in different blocks they are a loss if their times overlap [slow]", async () => {
   for (const output of await imports([1, 2, 3], [1, 2, 4], 1)) {
     assert.match(output, /^1: .*1 series, such as one of m, overlap/s);
     assert.doesNotMatch(output, /counts match/);
@@ -89,7 +89,7 @@ test("one value that differs from the tenant's is a loss [slow]", async () => {
   assert.doesNotMatch(text, /counts match/);
 });
 
-test("the source's blocks are compared with each other, also when queries show none and after a resumption", async () => {
+test("the source's blocks are compared with each other, also when queries show none and after a resumption [slow]", async () => {
   for (const value of [2, 7]) {
     const rig = new UrlRig();
     await rig.block(1, blockOf(2));

@@ -42,7 +42,7 @@ for (const [name, change, reason] of [
   });
 }
 
-test("an import waits until a cluster shows its blocks", async () => {
+test("an import waits until a cluster shows its blocks [slow]", async () => {
   let queries = 0;
   const rig = await rigWith((answer) => (++queries < 100 ? EMPTY : answer));
   const { code, text } = await rig.run("data");

@@ -23,7 +23,7 @@ async function assertRefused(rig: Rig, ...words: string[]): Promise<void> {
   assert.ok(rig.events.every((line) => !line.endsWith("/start")));
 }
 
-test("the second server of an HA pair is refused, unless it continues the first", async () => {
+test("the second server of an HA pair is refused, unless it continues the first [slow]", async () => {
   const rig = new Rig();
   const block = (number: number, samples: [number, number][]) =>
     rig.block(number, [[{ __name__: "m" }, samples]]);
@@ -37,7 +37,7 @@ test("the second server of an HA pair is refused, unless it continues the first"
   assert.equal((await rig.run(b, ...replica("b"), "--allow-overlap")).code, 0);
 });
 
-test("a pair without replica labels is refused too, in one command or in two", async () => {
+test("a pair without replica labels is refused too, in one command or in two [slow]", async () => {
   const rig = new Rig();
   await rig.write("a/wal/00000000", segment(series(1, "up"), floats(1, scrapes(4))));
   await rig.write("b/wal/00000000", segment(series(1, "up"), floats(1, scrapes(4, 7_000))));

@@ -143,7 +143,7 @@ test("a source's warning stops the import", async () => {
   await assertStopped(rig, /the source warns: store a is down/, EXPORT);
 });
 
-test("an interrupted import resumes with the first unfinished day", async () => {
+test("an interrupted import resumes with the first unfinished day [slow]", async () => {
   const rig = rigWith(FLOATS);
   const isRecent = ({ maxTimeMs }: { maxTimeMs: number }) => maxTimeMs > NOW_MS - 10 * DAY_MS;
   rig.refuse = (question) => (isRecent(question) ? undefined : { status: 503, body: "away" });
@@ -168,7 +168,7 @@ test("an import does not resume that of another server at the same URL", async (
   assert.deepEqual((await rig.stored()).series, rig.expected);
 });
 
-test("VictoriaMetrics' repeated samples are stored once, and different ones are a loss", async () => {
+test("VictoriaMetrics' repeated samples are stored once, and different ones are a loss [slow]", async () => {
   await assertImported(rigWith(FLOATS), EXPORT);
   const [first, second] = since(3, 1, 2) as [AnySample, AnySample];
   const repeated = rigWith([[{ __name__: "a" }, [first, first, second]]]);
@@ -185,7 +185,7 @@ test("VictoriaMetrics' repeated samples are stored once, and different ones are 
   ]);
 });
 
-test("VictoriaMetrics' rounded values give way to the tenant's exact ones", async () => {
+test("VictoriaMetrics' rounded values give way to the tenant's exact ones [slow]", async () => {
   const [exact, rounded] = [1234.567890123456, 1234.56789012];
   const scrapes = (...values: AnySample[1][]): AnySample[] =>
     values.map((value, i) => [NOW_MS - HOUR_MS + 15_000 * i, value]);
@@ -230,7 +230,7 @@ test("one query finds the exact values of a metric's series, and is divided if i
   }
 });
 
-test("VictoriaMetrics' newest samples wait for the exact ones that a sender has in flight", async () => {
+test("VictoriaMetrics' newest samples wait for the exact ones that a sender has in flight [slow]", async () => {
   const scrapes = (...values: number[]): SourceSeries[] => [
     [{ __name__: "a" }, values.map((value, i) => [NOW_MS - 45_000 + 15_000 * i, value])],
   ];
@@ -318,7 +318,7 @@ test("samples in the future are a loss, unless they are about to be present or n
   }
 });
 
-test("samples before 1970 are a loss, unless they are not selected", async () => {
+test("samples before 1970 are a loss, unless they are not selected [slow]", async () => {
   for (const format of ["chunks", "samples"] as const) {
     const times = [-30_000 * DAY_MS, -DAY_MS, -1, 0, NOW_MS - HOUR_MS];
     const rig = rigWith([[{ __name__: "a" }, times.map((timeMs) => [timeMs, 1])]]);
@@ -332,7 +332,7 @@ test("samples before 1970 are a loss, unless they are not selected", async () =>
   }
 });
 
-test("a replica's label is removed as from pushes, and a second replica is refused", async () => {
+test("a replica's label is removed as from pushes, and a second replica is refused [slow]", async () => {
   const of = (replica: string): SourceSeries => [
     { __name__: "up", __replica__: replica, cluster: "eu", old: "x" },
     since(3, 1),
@@ -352,7 +352,7 @@ test("a replica's label is removed as from pushes, and a second replica is refus
   assert.deepEqual((await rig.stored()).series, rig.expected);
 });
 
-test("the second server of a pair is refused, unless overlaps are allowed", async () => {
+test("the second server of a pair is refused, unless overlaps are allowed [slow]", async () => {
   const scrapes = (offsetMs: number): SourceSeries[] => [
     [
       { __name__: "up" },
@@ -368,7 +368,7 @@ test("the second server of a pair is refused, unless overlaps are allowed", asyn
   assert.equal((await rig.run(SOURCE, "--start=1d", "--allow-overlap")).code, 0);
 });
 
-test("a range, the retention and a dry run limit what is uploaded", async () => {
+test("a range, the retention and a dry run limit what is uploaded [slow]", async () => {
   const rig = rigWith(FLOATS, { compactorBlocksRetentionPeriodMs: 100 * DAY_MS });
   assert.match((await rig.run(SOURCE, "--dry-run")).text, /Would import 12 samples/);
   assert.match((await rig.run(SOURCE, "--dry-run", "--start=3d", "--end=66h")).text, /import 4 /);

@@ -8,7 +8,7 @@ import { STALE_BITS } from "../../../../src/wire/histogram.ts";
 import { asText, Rig } from "./fixture.ts";
 import { at, double, floats, record, START_MS, segment, series, tombstone } from "./wal-files.ts";
 
-test("the WAL is replayed as Prometheus does, up to a record that is still being written", async () => {
+test("the WAL is replayed as Prometheus does, up to a record that is still being written [slow]", async () => {
   const rig = new Rig();
   await rig.block(1, [[{ __name__: "a" }, [at(-0.5, 7)]]], {}, START_MS);
   await rig.block(2, [[{ __name__: "late" }, [at(5)]]], { hints: ["from-out-of-order"] });
@@ -69,7 +69,7 @@ async function importedA(rig: Rig): Promise<unknown> {
   return (await rig.stored()).series["__name__=a"];
 }
 
-test("a backfilled block hides no samples of the head, and deleted ones stay deleted", async () => {
+test("a backfilled block hides no samples of the head, and deleted ones stay deleted [slow]", async () => {
   const sources = ["3", "4", "5"].map((name) => name.repeat(26));
   const twice = { level: 3, parents: [parent("3", at(0)[0]), BACKFILLED], sources };
   for (const merged of [undefined, mergeOf(CUT, BACKFILLED), twice]) {
@@ -80,7 +80,7 @@ test("a backfilled block hides no samples of the head, and deleted ones stay del
   }
 });
 
-test("a block that ends at a round time is not the head's cut for that alone", async () => {
+test("a block that ends at a round time is not the head's cut for that alone [slow]", async () => {
   const late = (hours: number) => mergeOf(parent("3", at(hours)[0]), parent("4", at(hours)[0]));
   for (const [compaction, endHours, lastHours] of [
     // Out-of-order blocks that were merged, and end after the head or just before its end.
