@@ -37,7 +37,7 @@ interface Leftover {
 }
 
 /** A deleted group has this many intervals to appear under another name, as in Prometheus. */
-const WAIT_INTERVALS = 2;
+export const WAIT_INTERVALS = 2;
 const SERIES_MAX = 1_000_000;
 const RETRY_MS = 1_000;
 const POLL_MS_MAX = 30_000;

@@ -1,4 +1,5 @@
 /** Finds where the stored results of a rule differ from what it gives now. Corrections and backfills both write these differences. */
+import { minOf } from "../../base/arrays.ts";
 import type { Work } from "../../base/work.ts";
 import { REVISION_LABEL } from "../../model/hidden-labels.ts";
 import { type Labels, METRIC_NAME } from "../../model/labels.ts";
@@ -14,9 +15,10 @@ import { storable } from "../eval/rule-io.ts";
 import type { PlannedRule } from "../inputs.ts";
 import type { GroupPlan } from "../plan.ts";
 import type { Rule } from "../rules/types.ts";
+import { WAIT_INTERVALS } from "../stale-series.ts";
 import { nameIdOf } from "../store/source.ts";
 import { type EvaluationContext, type Expected, expectedOf, incomplete } from "./expected.ts";
-import { clipped, type Span, stepsIn, stepUpTo } from "./steps.ts";
+import { clipped, firstStepAfter, type Span, shareSteps, stepsIn, stepUpTo } from "./steps.ts";
 import { isSameValue, type StoredSeries, storedSamples, type Value } from "./stored-samples.ts";
 
 export interface CompareContext extends EvaluationContext {
@@ -33,6 +35,8 @@ export interface Subject extends PlannedRule {
   readonly isBackfill: boolean;
   /** These are the tenant's rules with the same name. Those of the same group are taken from `plan`. */
   readonly namesakes: readonly PlannedRule[];
+  /** Tells whether the rule may have run at this time with other steps, in another group or before an edit. */
+  readonly isOtherStep?: (timeMs: number) => boolean;
 }
 
 export interface Difference {
@@ -143,12 +147,6 @@ function rivalsOf({ plan, rule, namesakes }: Subject): (PlannedRule & { isEarlie
   return [...own, ...others].sort((a, b) => Number(a.id > b.id) - Number(a.id < b.id));
 }
 
-function shareSteps(left: GroupPlan, right: GroupPlan): boolean {
-  let [divisor, rest] = [left.intervalMs, right.intervalMs];
-  while (rest > 0) [divisor, rest] = [rest, divisor % rest];
-  return (stepUpTo(left, 0) - stepUpTo(right, 0)) % divisor === 0;
-}
-
 function* differencesOf(
   subject: Subject,
   found: { stored: Map<string, StoredSeries>; expected: Expected; rivals: readonly Rival[] },
@@ -217,10 +215,12 @@ function endAfter(
 ): Difference | undefined {
   if (lastMs + plan.intervalMs <= inForce[1]) return undefined;
   const heirs = namesakes.filter(({ rule }) => mayWrite(rule, labels)).map((one) => one.plan);
-  const nextMs = (heirs.length > 0 ? heirs : [plan]).reduce(
-    (least, heir) => Math.min(least, stepUpTo(heir, inForce[1]) + heir.intervalMs),
-    Infinity,
-  );
+  const nextOf = (heir: GroupPlan): number => {
+    const dueMs = stepUpTo(heir, inForce[1]) + heir.intervalMs;
+    const firstMs = firstStepAfter(heir, inForce[1]);
+    return firstMs <= dueMs + WAIT_INTERVALS * plan.intervalMs ? firstMs : dueMs;
+  };
+  const nextMs = minOf((heirs.length > 0 ? heirs : [plan]).map(nextOf));
   const isFollowed = stored?.samples.keys().some((timeMs) => lastMs < timeMs && timeMs <= nextMs);
   if (isFollowed === true || nextMs === lastMs + 1 || nextMs > lastMs + plan.lookbackMs)
     return undefined;
@@ -236,13 +236,17 @@ function isLiveBefore(plan: GroupPlan, series: StoredSeries | undefined, timeMs:
   return isLive;
 }
 
-/** Samples do not name their writer, but the group writes only at its steps. */
-function hasOtherWriter({ plan, inForce }: Subject, series: StoredSeries | undefined): boolean {
+/** Samples do not name their writer, but rules write only at their steps. */
+function hasOtherWriter(
+  { plan, inForce, isOtherStep }: Subject,
+  series: StoredSeries | undefined,
+): boolean {
   const isOther = ([timeMs, { value }]: readonly [number, { readonly value: Value }]): boolean =>
     value !== "stale" &&
     inForce[0] <= timeMs &&
     timeMs <= inForce[1] &&
-    stepUpTo(plan, timeMs) !== timeMs;
+    stepUpTo(plan, timeMs) !== timeMs &&
+    isOtherStep?.(timeMs) !== true;
   return series?.samples.entries().some(isOther) === true;
 }
 

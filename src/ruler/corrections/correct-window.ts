@@ -9,7 +9,7 @@ import type { SeriesAppender, TypedSeries } from "../../write/series.ts";
 import { labelsKey } from "../eval/label-sets.ts";
 import { pacer } from "../eval/pace.ts";
 import type { TenantMetrics } from "../metrics.ts";
-import { tenantsReadBy } from "../plan.ts";
+import { type GroupPlan, tenantsReadBy } from "../plan.ts";
 import {
   type CompareContext,
   compare,
@@ -23,7 +23,7 @@ import type { MarkContext } from "./mark-touched.ts";
 import { blockRevision } from "./rule-blocks.ts";
 import { readsBack } from "./rule-reads.ts";
 import { SampleBuffer } from "./sample-buffer.ts";
-import { joined, type Span, stepCount, stepsIn, within } from "./steps.ts";
+import { joined, type Span, stepCount, stepsIn, stepUpTo, within } from "./steps.ts";
 import { isSameValue } from "./stored-samples.ts";
 import { undecidable } from "./undecidable.ts";
 import { withMemory } from "./window.ts";
@@ -213,6 +213,7 @@ async function correctRule(
     leaveAlone(steps, reason);
   const cuts = new DeletedIntervals(await context.deletionsOf(plan.stored.tenant));
   const isStepwise = readsBack(plan, rule, evaluation);
+  const isOtherStep = otherSteps(ledger, item, context);
   const result = {
     spans: within(plan, item.dirty, window),
     old: [] as Difference[],
@@ -222,6 +223,7 @@ async function correctRule(
     const lead = stepsIn(plan, [Math.max(version.span[0], steps[0] - plan.intervalMs), steps[0]]);
     const namesakes = context.writersOf(plan.stored.tenant, rule.name);
     const times = {
+      isOtherStep,
       steps,
       leadMs: isStepwise ? steps[0] : (lead?.[0] ?? steps[0]),
       inForce: version.span,
@@ -273,6 +275,27 @@ async function correctRule(
     metrics.correctedSamples.inc(user, differences.length);
   }
   return result;
+}
+
+/** Returns a test of whether a time is a step of a group that has or had the rule. */
+function otherSteps(
+  ledger: Ledger,
+  { version, rule }: Item,
+  { writersOf }: WindowDependencies,
+): (timeMs: number) => boolean {
+  const plansOf = (name?: string): GroupPlan[] => [
+    ...new Set(writersOf(version.plan.stored.tenant, name).map(({ plan }) => plan)),
+  ];
+  let known: GroupPlan[] | undefined;
+  let all: GroupPlan[] | undefined;
+  const answers = new Map<number, boolean>();
+  return (timeMs) =>
+    answers.getOrInsertComputed(timeMs, () => {
+      const hasStep = (plan: GroupPlan): boolean => stepUpTo(plan, timeMs) === timeMs;
+      known ??= plansOf(rule.name).concat(ledger.versions.map(({ plan }) => plan));
+      // The rule may have moved here from any group, but a sender may well write at a whole second.
+      return known.some(hasStep) || (timeMs % 1000 !== 0 && (all ??= plansOf()).some(hasStep));
+    });
 }
 
 /** Returns false if the ingesters refuse these times. `onLimit` is called if a limit of the tenant refuses a new series. */

@@ -1,4 +1,5 @@
 /** Holds one group's dirty steps, which may differ from what their rule gives, and the texts that were in force at each time. */
+import { maxOf } from "../../base/arrays.ts";
 import { timeText } from "../../base/time-text.ts";
 import { mayRead } from "../eval/rule-inputs.ts";
 import type { GroupPlan } from "../plan.ts";
@@ -16,6 +17,7 @@ import {
   clipped,
   type RuleCorrections,
   type Span,
+  shareSteps,
   stepCount,
   within,
   without,
@@ -61,6 +63,17 @@ export class Version {
       .filter(({ name }) => text.backfilled?.rules.includes(name) ?? true)
       .map((rule) => ({ version: this, rule, dirty: [], sureMs: Infinity, problem: undefined }));
   }
+}
+
+/**
+ * Returns the time from which a text is in force, if it is first evaluated at `firstMs`. A longer query offset repeats past times, but
+ * a step that an earlier text has recorded keeps that text.
+ */
+function startAfter(earlier: readonly Version[], plan: GroupPlan, firstMs: number): number {
+  const endOf = (versions: readonly Version[]): number =>
+    maxOf(versions.map(({ span }) => span[1] + 1));
+  const sharing = earlier.filter((one) => shareSteps(one.plan, plan));
+  return Math.max(Math.min(firstMs, endOf(earlier)), endOf(sharing));
 }
 
 /** A note tells of steps that were left alone. */
@@ -141,6 +154,7 @@ export class Ledger {
     this.current = next;
     this.close(current, untilMs, cursorMs);
     this.former.push(current);
+    next.span = [startAfter(this.former, plan, cursorMs - plan.offsetMs + 1), Infinity];
   }
 
   /** Ends a version. Its dirty steps after the end pass to the version that follows. */
@@ -280,7 +294,11 @@ export class Ledger {
         for (const span of dirty[at] ?? []) this.mark(item, span, isSure === true);
       }
       if (isOwn) continue;
-      if (toMs === undefined) this.close(version, own.span[0] - 1, nowMs);
+      if (toMs === undefined) {
+        const repeatedMs = Math.max(0, own.plan.offsetMs - version.plan.offsetMs);
+        this.close(version, own.span[0] - 1 + repeatedMs, nowMs);
+        own.span = [startAfter(former.concat(version), own.plan, own.span[0]), own.span[1]];
+      }
       if (isInherited) this.inherited.push(version);
       else (version.backfilled === undefined ? former : this.backfills).push(version);
     }

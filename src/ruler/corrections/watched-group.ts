@@ -5,7 +5,7 @@ import type { BucketIndex } from "../../blocks/bucket-index.ts";
 import type { BucketIndexes } from "../../blocks/bucket-indexes.ts";
 import { pacer } from "../eval/pace.ts";
 import { Claim, groupBytes } from "../memory.ts";
-import { type GroupPlan, tenantsReadBy } from "../plan.ts";
+import { evaluationTimeMs, type GroupPlan, tenantsReadBy } from "../plan.ts";
 import { nameIdOf } from "../store/source.ts";
 import type { Cursor } from "../store/state-format.ts";
 import type { StateStore } from "../store/state-store.ts";
@@ -23,8 +23,11 @@ import { Ledger, TEXT_KEPT_MS, Version } from "./ledger.ts";
 import { type MarkContext, markOverwritten, markTouched } from "./mark-touched.ts";
 import { type ListedText, type RuleText, type RuleTexts, textKey } from "./rule-texts.ts";
 import type { Span } from "./steps.ts";
+import { lastWrittenMs, type WrittenDependencies } from "./written-steps.ts";
 
-export interface WatchDependencies extends Omit<MarkContext, "nowMs"> {
+export interface WatchDependencies
+  extends Omit<MarkContext, "nowMs">,
+    Pick<WrittenDependencies, "stored"> {
   readonly clock: Clock;
   readonly memory: ProcessMemory;
   readonly state: Pick<StateStore, "recentProgress" | "setCorrections" | "attempt" | "removeText">;
@@ -196,6 +199,12 @@ export class WatchedGroup {
       if (read.text !== undefined) texts.set(id, read.text);
     }
     if (stored !== undefined) ledger.restore(stored, texts, clock.nowMs());
+    else if (this.#cursor !== undefined) {
+      // A group with only alerting rules leaves no ledger either, and has no earlier steps to warn of.
+      const beforeMs = evaluationTimeMs(plan, this.#cursor.timeMs) - 1;
+      if ((await lastWrittenMs(plan, beforeMs, signal, this.#deps)) === beforeMs)
+        ledger.firstMs = (ledger.former[0] ?? ledger.current).span[0];
+    }
     this.#savedMs = stored?.savedMs ?? 0;
     this.#isLoaded = true;
     this.save();

@@ -132,3 +132,83 @@ for (const last of ["top", "r"]) {
       assert.deepEqual(await site.values(`${last}{level="3"}`, 45, 200), new Set(["21"]));
     }));
 }
+
+const FEW = { record: "few", expr: `${COUNT.expr} < 2` };
+
+const OVERLAPS: Record<string, (site: Site) => Promise<unknown>> = {
+  stays: async () => undefined,
+  "is then deleted": (site) => remove(site, "g"),
+  "then loses it": (site) => site.put([OTHER]),
+};
+
+for (const [what, finish] of Object.entries(OVERLAPS)) {
+  test(`a series is withdrawn where a rule was added to a second group, and the first ${what}`, () =>
+    Site.run([], async (site) => {
+      await site.put([FEW, OTHER]);
+      await site.send(40, onlyA);
+      await site.put([FEW], { name: "h" });
+      await site.send(100, onlyA);
+      await finish(site);
+      await site.send(120, onlyA);
+      await lateB(site);
+      assert.deepEqual(await site.points("count_over_time(few[5m])", 200, 220, "h"), {});
+    }));
+}
+
+for (const when of ["while it runs", "during a restart"]) {
+  test(`the steps that a longer query offset repeats are corrected, if the group gets it ${when}`, () =>
+    Site.run([], async (site) => {
+      const edited = { name: "g", interval: "15s", query_offset: "1m", rules: [COUNT, FEW] };
+      await site.put(edited.rules);
+      await site.send(100, onlyA);
+      if (when === "during a restart") {
+        await site.stop();
+        await storage(site).put("t", "ns", groupOf(edited));
+        await site.start();
+      } else await site.put(edited.rules, edited);
+      await site.send(170, onlyA);
+      await lateB(site);
+      assert.deepEqual(await site.values("min_over_time(r[5m])", 200, 220), new Set(["2"]));
+      assert.deepEqual(await site.points("count_over_time(few[5m])", 200, 220), {});
+    }));
+}
+
+for (const offset of ["55s", "1d"]) {
+  test(`steps keep their text if the query offset is ${offset} for a moment`, () =>
+    Site.run([], async (site) => {
+      const edited = [{ ...COUNT, expr: `100 * ${COUNT.expr}` }];
+      await site.put([COUNT]);
+      await site.send(100, onlyA);
+      await site.put(edited, { query_offset: offset });
+      await site.send(120, onlyA);
+      await site.put(edited, { query_offset: offset === "1d" ? "5s" : "10s" });
+      await lateB(site);
+      assert.deepEqual(await site.values("max_over_time(r[15s])", 30, 75), new Set(["2"]));
+      assert.deepEqual(await site.values("min_over_time(r[15s])", 125, 200), new Set(["200"]));
+    }));
+}
+
+test("a series has no gap if its group is deleted before a step, and created again after it", () =>
+  Site.run([], async (site) => {
+    await site.put([COUNT], ALIGNED);
+    await site.send(98, onlyA);
+    await remove(site, "g");
+    await site.send(102, onlyA);
+    await site.put([COUNT], ALIGNED);
+    await lateB(site);
+    const least = "min_over_time((r or vector(0))[15s:1s])";
+    assert.deepEqual(await site.values(least, 30, 200), new Set(["2"]));
+  }));
+
+test("a group that gains its first recording rule during a restart does not warn of earlier times", () =>
+  Site.run([], async (site) => {
+    await site.put([{ alert: "A", expr: "none" }]);
+    await site.send(60, onlyA);
+    await site.stop();
+    await storage(site).put("t", "ns", groupOf({ name: "g", interval: "15s", rules: [COUNT] }));
+    await site.start();
+    await site.send(100, onlyA);
+    await lateB(site);
+    assert.deepEqual(await site.values("min_over_time(r[5m])", 200, 220), new Set(["2"]));
+    assert.equal((await site.rule("r")).warnings, undefined);
+  }));
