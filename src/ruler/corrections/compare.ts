@@ -18,11 +18,16 @@ import type { Rule } from "../rules/types.ts";
 import { WAIT_INTERVALS } from "../stale-series.ts";
 import { nameIdOf } from "../store/source.ts";
 import { type EvaluationContext, type Expected, expectedOf, incomplete } from "./expected.ts";
-import { clipped, firstStepAfter, type Span, shareSteps, stepsIn, stepUpTo } from "./steps.ts";
+import { clipped, type Span, shareSteps, stepsIn, stepUpTo, within } from "./steps.ts";
 import { isSameValue, type StoredSeries, storedSamples, type Value } from "./stored-samples.ts";
 
 export interface CompareContext extends EvaluationContext {
   readonly stored: StoredSeriesService;
+}
+
+interface Text extends PlannedRule {
+  /** The text is in force for these sample times. */
+  readonly span: Span;
 }
 
 export interface Subject extends PlannedRule {
@@ -35,6 +40,8 @@ export interface Subject extends PlannedRule {
   readonly isBackfill: boolean;
   /** These are the tenant's rules with the same name. Those of the same group are taken from `plan`. */
   readonly namesakes: readonly PlannedRule[];
+  /** These are the rules with the same name in all versions of the group, and of the groups that it continues. */
+  readonly texts?: readonly Text[];
   /** Tells whether the rule may have run at this time with other steps, in another group or before an edit. */
   readonly isOtherStep?: (timeMs: number) => boolean;
 }
@@ -209,18 +216,23 @@ function* differencesOf(
  * The marker comes a millisecond before the next step of a rule that may continue the series, so it displaces no sample and leaves no gap.
  */
 function endAfter(
-  { plan, steps: [, lastMs], inForce, namesakes }: Subject,
+  { plan, steps: [, lastMs], inForce, namesakes, texts = [] }: Subject,
   labels: Labels,
   stored: StoredSeries | undefined,
 ): Difference | undefined {
   if (lastMs + plan.intervalMs <= inForce[1]) return undefined;
-  const heirs = namesakes.filter(({ rule }) => mayWrite(rule, labels)).map((one) => one.plan);
-  const nextOf = (heir: GroupPlan): number => {
-    const dueMs = stepUpTo(heir, inForce[1]) + heir.intervalMs;
-    const firstMs = firstStepAfter(heir, inForce[1]);
-    return firstMs <= dueMs + WAIT_INTERVALS * plan.intervalMs ? firstMs : dueMs;
-  };
-  const nextMs = minOf((heirs.length > 0 ? heirs : [plan]).map(nextOf));
+  const others = namesakes
+    .filter((one) => one.plan.stored.id !== plan.stored.id)
+    .map((one): Text => {
+      const createdMs = (one.plan.stored.createdAtMs ?? 0) - one.plan.offsetMs;
+      return { ...one, span: [createdMs + 1, Infinity] };
+    });
+  const steps = others.concat(texts).flatMap(({ plan: heir, rule, span }) => {
+    const untilMs = inForce[1] + WAIT_INTERVALS * plan.intervalMs + heir.intervalMs;
+    const soon = within(heir, [span], [inForce[1] + 1, untilMs]);
+    return mayWrite(rule, labels) ? soon.map(([firstMs]) => firstMs) : [];
+  });
+  const nextMs = steps.length > 0 ? minOf(steps) : lastMs + plan.intervalMs;
   const isFollowed = stored?.samples.keys().some((timeMs) => lastMs < timeMs && timeMs <= nextMs);
   if (isFollowed === true || nextMs === lastMs + 1 || nextMs > lastMs + plan.lookbackMs)
     return undefined;

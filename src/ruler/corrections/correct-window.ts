@@ -213,6 +213,9 @@ async function correctRule(
     leaveAlone(steps, reason);
   const cuts = new DeletedIntervals(await context.deletionsOf(plan.stored.tenant));
   const isStepwise = readsBack(plan, rule, evaluation);
+  const texts = ledger.items
+    .filter((one) => one.rule.name === rule.name)
+    .map((one) => ({ plan: one.version.plan, rule: one.rule, span: one.version.span }));
   const isOtherStep = otherSteps(ledger, item, context);
   const result = {
     spans: within(plan, item.dirty, window),
@@ -224,6 +227,7 @@ async function correctRule(
     const namesakes = context.writersOf(plan.stored.tenant, rule.name);
     const times = {
       isOtherStep,
+      texts,
       steps,
       leadMs: isStepwise ? steps[0] : (lead?.[0] ?? steps[0]),
       inForce: version.span,

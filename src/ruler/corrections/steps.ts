@@ -25,12 +25,6 @@ export function stepUpTo(plan: GroupPlan, timeMs: number): number {
   return evaluationTimeMs(plan, timeMs + plan.offsetMs) - plan.offsetMs;
 }
 
-/** Returns the group's first step after this time, and after its creation. */
-export function firstStepAfter(plan: GroupPlan, timeMs: number): number {
-  const createdMs = (plan.stored.createdAtMs ?? 0) - plan.offsetMs;
-  return stepUpTo(plan, Math.max(timeMs, createdMs)) + plan.intervalMs;
-}
-
 export function shareSteps(left: GroupPlan, right: GroupPlan): boolean {
   let [divisor, rest] = [left.intervalMs, right.intervalMs];
   while (rest > 0) [divisor, rest] = [rest, divisor % rest];

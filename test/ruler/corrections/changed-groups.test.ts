@@ -212,3 +212,17 @@ test("a group that gains its first recording rule during a restart does not warn
     assert.deepEqual(await site.values("min_over_time(r[5m])", 200, 220), new Set(["2"]));
     assert.equal((await site.rule("r")).warnings, undefined);
   }));
+
+for (const names of ["ggg", "ghi"]) {
+  test(`a series has no gap after two changes of its steps, in the groups ${names}`, () =>
+    Site.run([], async (site) => {
+      for (const [at, offset] of ["10s", "11s", "17s"].entries()) {
+        if (at > 0 && names[at] !== "g") await remove(site, names[at - 1]!);
+        await site.put([COUNT], { ...ALIGNED, name: names[at], query_offset: offset });
+        await site.send(51 + 50 * at, onlyA);
+      }
+      await lateB(site);
+      const least = "min_over_time((r or vector(0))[15s:1s])";
+      assert.deepEqual(await site.values(least, 30, 200, names[2]), new Set(["2"]));
+    }));
+}
