@@ -1,8 +1,9 @@
 /** Marks the series of removed rules and groups stale, unless another rule has continued them. */
-import { maxOf } from "../base/arrays.ts";
+import { maxOf, minOf } from "../base/arrays.ts";
 import type { Clock, Timer } from "../base/clock.ts";
 import type { ProcessMemory } from "../base/process-memory.ts";
 import { type Labels, METRIC_NAME } from "../model/labels.ts";
+import { stepUpTo } from "./corrections/steps.ts";
 import { samplesOf } from "./eval/alerts.ts";
 import { labelsKey } from "./eval/label-sets.ts";
 import { matcherText, mayWrite, namesWrittenBy } from "./eval/rule-inputs.ts";
@@ -130,7 +131,7 @@ export class StaleSeries {
     const continued = heirs.length > 0 ? await this.#continued(left) : undefined;
     const ended = left.series.filter((labels) => continued?.has(labelsKey(labels)) !== true);
     const points = ended.values().map((labels): Point => ({ labels, value: "stale" }));
-    await this.#deps.io.write(plan.stored.tenant, points, markerMs);
+    await this.#deps.io.write(plan.stored.tenant, points, markerTimeMs(left, heirs));
   }
 
   /** Returns how long to wait until `heir` has run its current rules past the marker, which then displaces none of its samples. */
@@ -173,6 +174,13 @@ export class StaleSeries {
       (one) => one.rule.name === rule.name && series.some((labels) => mayWrite(one.rule, labels)),
     );
   }
+}
+
+/** A correction can replace a marker only at a step, so the series of a recording rule that has moved end at a step of its new group. */
+function markerTimeMs({ rule, markerMs }: Leftover, heirs: readonly PlannedRule[]): number {
+  const hasMoved = heirs.length > 0 && heirs.every((one) => isSameRule(one.rule, rule));
+  if (rule.kind !== "record" || !hasMoved) return markerMs;
+  return minOf(heirs.map(({ plan }) => stepUpTo(plan, markerMs - 1) + plan.intervalMs));
 }
 
 function isSameRule(rule: Rule, other: Rule | undefined): boolean {

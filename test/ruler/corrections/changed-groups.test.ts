@@ -226,3 +226,19 @@ for (const names of ["ggg", "ghi"]) {
       assert.deepEqual(await site.values(least, 30, 200, names[2]), new Set(["2"]));
     }));
 }
+
+for (const offset of ["4s", "10s", "17s"]) {
+  test(`a series has no gap if its sender is cut off just as its rule moves to a group with the offset ${offset} [slow]`, () =>
+    Site.run([], async (site) => {
+      const rule = { record: "r", expr: "count by (cluster) (count_over_time(c[10s]))" };
+      await site.put([rule], ALIGNED);
+      await site.send(103, (second) => (second <= 90 ? both(second) : onlyA(second)));
+      await remove(site, "g");
+      await site.put([rule], { ...ALIGNED, name: "h", query_offset: offset });
+      await site.send(150, onlyA);
+      const least = 'min_over_time((sum(r{cluster="b"}) or vector(0))[15s:1s])';
+      assert.deepEqual(await site.values(least, 115, 130, "h"), new Set(["0"]));
+      await lateB(site);
+      assert.deepEqual(await site.values(least, 50, 200, "h"), new Set(["1"]));
+    }));
+}
