@@ -129,6 +129,8 @@ export class Lifecycler {
   async #drain(): Promise<boolean> {
     this.#isDraining = true;
     const isFlushed = await this.#flushBeforeLeaving();
+    // The others read the record when this ingester has left, and would warn of a disk that is not flushed.
+    if (isFlushed) await this.#deps.records?.refresh();
     if (!isFlushed || this.#options.sharesBucket !== true) return false;
     return this.#deps.isBucketAgreed?.() ?? true;
   }

@@ -42,7 +42,11 @@ interface LifecyclerFixture {
 
 function newLifecycler(
   options: Partial<LifecyclerOptions> = {},
-  { disk = new MemoryFileSystem(), clock = new TestClock() } = {},
+  {
+    disk = new MemoryFileSystem(),
+    clock = new TestClock(),
+    records = undefined as object | undefined,
+  } = {},
 ): LifecyclerFixture {
   const node = new RingNode("a", { clock, disk });
   const steps = new Steps();
@@ -56,6 +60,7 @@ function newLifecycler(
     {
       ingester: steps as unknown as ConstructorParameters<typeof Lifecycler>[1]["ingester"],
       member: node.member,
+      ...(records && { records: records as never }),
       files: disk,
       clock,
       logger: node.logger,
@@ -235,6 +240,16 @@ test("shutdown: flush, out of the ring, stop; then it is not ready, and takes no
   });
   await lifecycler.leave();
   assert.equal(node.self.state, "LEFT", "the end of the process changes nothing");
+});
+
+test("a disk's record says that it is flushed before its ingester has left the ring", async () => {
+  const states: string[] = [];
+  const idle = async (): Promise<void> => undefined;
+  const records = { start: idle, refresh: idle, stop: idle };
+  const { lifecycler, node } = await running({}, { records });
+  records.refresh = records.stop = async () => void states.push(node.self.state);
+  await lifecycler.shutdown();
+  assert.equal(states[0], "LEAVING");
 });
 
 test("two shutdowns at once are one", async () => {
