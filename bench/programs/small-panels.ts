@@ -1,4 +1,4 @@
-/** The queries of `small-queries.ts`, over the series of the profile "mixed". */
+/** The queries of `small-queries.ts`, over the series of the profiles "mixed" and "h". */
 
 export interface Panel {
   readonly id: string;
@@ -26,8 +26,7 @@ export const SMALL_PANELS: readonly Panel[] = [
   ),
   graph(
     "latency",
-    (of) =>
-      `histogram_quantile(0.99, sum by (le) (rate(http_request_duration_seconds_bucket{${of("pod")}}[5m])))`,
+    (of) => `histogram_quantile(0.99, sum by (le) (rate(h_bucket{${of("container")}}[5m])))`,
   ),
   instant("down", (of) => `up{${of("endpoint")}} == 0`),
   instant(

@@ -19,6 +19,8 @@ import { HOUR_MS } from "./questions.ts";
 import { type Panel, SMALL_PANELS } from "./small-panels.ts";
 
 const TARGETS = 40;
+/** The buckets of the profile "mixed" are not cumulative, and the servers repair such buckets differently. */
+const HISTOGRAMS = 64;
 const SCRAPES = 320;
 const INTERVAL_MS = 15_000;
 /** The panels are asked for this many hosts in turn. */
@@ -54,7 +56,7 @@ export const smallQueries: BenchProgram = {
   what: "twelve small panels and rules beside the peers",
   async run({ servers, table, scale }: BenchContext) {
     const targets = scaled(TARGETS, scale, HOSTS_SHOWN);
-    const profile = `mixed:${targets * SERIES_PER_TARGET}`;
+    const profile = `mixed:${targets * SERIES_PER_TARGET},h:${HISTOGRAMS}`;
     const load = buildLoad({ profile, rounds: SCRAPES, samplesPerSeries: 20, endMs: Date.now() });
     await using stack = new AsyncDisposableStack();
     const sides: Side[] = [];
