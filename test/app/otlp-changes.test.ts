@@ -136,3 +136,21 @@ test("a pending deletion refuses exactly the points that end in its range [slow]
   assert.deepEqual(await values("count_over_time(m[1h])"), [2]);
   assert.deepEqual(await values("count_over_time(total[1h])"), [2]);
 });
+
+test("targets with one job and instance keep their own target_info if the join or their cluster tells them apart [slow]", async (t) => {
+  const limits = { promoteOtelResourceAttributes: ["host.name", "k8s.cluster.name"] };
+  const { post, wait, values } = await setUp(t, 25, limits);
+  for (const [index, name] of ["a", "b"].entries()) {
+    wait(1000);
+    const metrics = [sum(CUMULATIVE, { ...at(0), asInt: index + 1 })];
+    for (const key of limits.promoteOtelResourceAttributes) {
+      const resource = { ...SDK, "service.name": key, "service.instance.id": "1", [key]: name };
+      await post(resourceMetrics(resource, metrics));
+    }
+  }
+  const joined = (job: string, more: string): Promise<unknown> =>
+    values(`sum(m{job="${job}"} * on (job, instance${more}) group_left target_info{job="${job}"})`);
+  assert.deepEqual(await joined("host.name", ", host_name"), [3]);
+  assert.deepEqual(await joined("k8s.cluster.name", ", k8s_cluster_name"), [3]);
+  await assert.rejects(joined("k8s.cluster.name", ""), /found duplicate series/);
+});

@@ -11,6 +11,8 @@ import { SeriesList } from "./series-list.ts";
 
 /** These resource attributes describe a target. Two values of any other label, such as `cluster`, may mean two targets. */
 const DESCRIBES = /^(cloud|container|deployment|faas|host|k8s|os|process|service|telemetry)[._]/;
+/** Targets of one name may run in several of these. */
+const SURROUNDINGS = /^(k8s[._](cluster|namespace)|deployment[._]environment)/;
 /** More descriptions of one target stay as they are, since each is compared with all others. */
 const VERSIONS_MAX = 256;
 
@@ -18,6 +20,7 @@ const VERSIONS_MAX = 256;
 export function dropOutdatedTargets(
   context: EvalContext,
   expr: Expr,
+  matching: { readonly labels: readonly string[]; readonly on: boolean },
   grid: Grid,
   ones: SeriesList,
 ): void {
@@ -30,7 +33,10 @@ export function dropOutdatedTargets(
     );
   if (!isTargetInfo) return;
   const target = table.signature(["instance", "job"], true);
-  const changed = Map.groupBy(ones.labels.keys(), (index) => target(ones.labels[index]!))
+  // Series that the join tells apart are no duplicates, and each may have a partner.
+  const partner = table.signature(matching.labels, matching.on);
+  const keyOf = (labels: LabelSet): string => `${target(labels)} ${partner(labels)}`;
+  const changed = Map.groupBy(ones.labels.keys(), (index) => keyOf(ones.labels[index]!))
     .values()
     .filter(({ length }) => length > 1 && length <= VERSIONS_MAX)
     .toArray();
@@ -70,6 +76,7 @@ export function dropOutdatedTargets(
 function isSameTarget(left: Labels, right: Labels): boolean {
   const values = new Map(left.map(({ name, value }) => [name, value]));
   return right.every(
-    ({ name, value }) => (values.get(name) ?? value) === value || DESCRIBES.test(name),
+    ({ name, value }) =>
+      (values.get(name) ?? value) === value || (DESCRIBES.test(name) && !SURROUNDINGS.test(name)),
   );
 }
