@@ -11,7 +11,7 @@ import type { Parts } from "./parts.ts";
 import { tenantOwners } from "./tenant-owners.ts";
 
 interface Successor extends RowKeeper {
-  /** From now on, `own` takes the rows of other distributors. */
+  /** After this call, `own` keeps the rows that stopping distributors pass to this process. */
   start(own: RowKeeper): void;
   stop(): Promise<void>;
 }

@@ -51,7 +51,7 @@ export interface ReadRequest {
   readonly showsParts?: boolean | undefined;
 }
 
-/** With the value `true`, this parameter of the URL sets `showsParts`. Other servers ignore it. */
+/** A remote read with this URL parameter set to `true` returns OTLP points as they are stored. Other servers ignore it. */
 export const PARTS_PARAMETER = "otlp_parts";
 
 export const READ_CONTENT_TYPE = "application/x-streamed-protobuf";

@@ -53,7 +53,7 @@ export interface EvalContext {
 }
 
 export interface SubqueryWindows {
-  /** For each window, these are the steps at which the selector is evaluated. */
+  /** Each grid has the steps at which the selector is evaluated for one window of the subquery. */
   readonly grids: readonly Grid[];
   /** The selector adds each window that disagrees with those before it. The evaluation is then void, and is repeated in parts. */
   readonly splits: Set<number>;
