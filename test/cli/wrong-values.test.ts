@@ -22,6 +22,7 @@ const FILES = {
   "/file": "text\n",
   "/empty": "",
   [`/outer${BLOCK}/meta.json`]: "{}",
+  "/outer/rules/a.yaml": "groups: []",
   "/token": "secret \r\n\r\n",
   "/lines": "one\ntwo\n",
   "/rules/a.yaml": "groups: [{name: g, rules: [{record: a, expr: up}]}]",
@@ -45,7 +46,8 @@ async function pathsOn(disk: MemoryFileSystem, path = ""): Promise<string[]> {
 
 async function run(line: string, created?: string): Promise<string> {
   const [disk, clock] = [new MemoryFileSystem(), new TestClock()];
-  for (const path of ["/rules", "/new-bucket", `/outer${BLOCK}`]) await disk.makeDirectory(path);
+  for (const path of ["/rules", "/new-bucket", `/outer${BLOCK}`, "/outer/rules"])
+    await disk.makeDirectory(path);
   for (const [path, text] of Object.entries(FILES)) {
     await disk.writeFileAtomic(path, Buffer.from(text));
   }

@@ -9,9 +9,10 @@ const RULES = "rules";
 /** Returns undefined for a bucket, also an empty one. */
 export async function whyNoBucket(bucket: Bucket): Promise<string | undefined> {
   if (await isEmpty(bucket)) return undefined;
-  for (const folder of [...RESERVED_DIRECTORIES, RULES])
-    if (!(await isEmpty(bucket, folder))) return undefined;
-  for (const tenant of await listTenants(bucket))
+  for (const folder of RESERVED_DIRECTORIES) if (!(await isEmpty(bucket, folder))) return undefined;
+  const tenants = await listTenants(bucket);
+  if (tenants.length === 1 && tenants[0] === RULES) return undefined;
+  for (const tenant of tenants)
     for await (const _ of listBlockIds(bucket, tenant)) return undefined;
   return `${bucket.name} is not a bucket, because no folder in it has blocks; check the directory and the storage prefix`;
 }
