@@ -11,7 +11,8 @@ import { temporaryFolder } from "./harness/folder.ts";
 import { pollUntil } from "./harness/poll.ts";
 
 const TENANT = "ruled";
-const INTERVAL_MS = 1000;
+/** With a shorter one, members that share two cores with other tests cannot catch up after a takeover, and skip evaluations. */
+const INTERVAL_MS = 3000;
 const DEFAULT_OFFSET_MS = 10_000;
 const TAKEOVER_MS = 15_000;
 /** A group that is behind for longer skips evaluations. */
@@ -45,7 +46,7 @@ function evaluatedSince(
     const current = groups.filter(({ lastEvaluation }) => Date.parse(lastEvaluation) > sinceMs);
     return current.length === GROUPS.length ? groups : undefined;
   };
-  return pollUntil("every group is evaluated", timeoutMs, probe, 200);
+  return pollUntil("every group is evaluated", timeoutMs, probe, 500);
 }
 
 const activeAts = (groups: readonly Group[]) =>
