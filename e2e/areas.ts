@@ -15,9 +15,9 @@ export interface Area {
 export const CORE = `readme config bad-input shutdown kill security cluster-repair cluster-prometheus ruler prometheus
   prometheus-api peer-clients promql-scripts otlp histograms query-frontend block-upload import cardinality sidecar s3-life upgrade`;
 
-/** These take a third of all CPU time, so `--short` leaves them out. The simulators have the same kinds of fault, and other files build packages. */
-export const LONG = `cluster-completeness cluster-topology different-buckets exchanged-bucket foreign-deletions look-back
-  s3-kill s3-operations single-completeness install kubernetes release`;
+/** These take nearly half of all CPU time, so `--short` leaves them out. The simulators have the same kinds of fault, and other files build packages. */
+export const LONG = `cluster cluster-completeness cluster-operations cluster-topology different-buckets exchanged-bucket
+  foreign-deletions look-back ring-changes s3-kill s3-operations single-completeness upgrade-late install kubernetes release`;
 
 /** A change below one of these selects every area. */
 export const SHARED = [
@@ -130,7 +130,7 @@ export const AREAS: Readonly<Record<string, Area>> = {
       "e2e/upgrade/",
     ],
     tests:
-      "rolling-upgrade otlp-upgrade lossless-exit confirmed-deletions cluster-cache exemplars-metadata foreign-deletions global-view histogram-storage listen-address",
+      "upgrade-late rolling-upgrade otlp-upgrade lossless-exit confirmed-deletions cluster-cache exemplars-metadata foreign-deletions global-view histogram-storage listen-address",
   },
   ingest: {
     paths: [
