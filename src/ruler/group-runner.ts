@@ -285,6 +285,7 @@ export class GroupRunner {
       monotonicMs: clock.monotonicMs(),
       backlogMs: this.#backlogMs(),
       failedAtMs: outages.failedAtMs(this.#tenants),
+      isCircleBehind: (timeMs) => this.#deps.inputs.isCircleBehind(this.evaluator.plan, timeMs),
     };
   }
 

@@ -2,13 +2,9 @@
 import type { Clock } from "../base/clock.ts";
 import { METRIC_NAME } from "../model/labels.ts";
 import type { GroupProgress, MissedSpan } from "../rpc/ruler.ts";
-import {
-  fixedValueOf,
-  mayRead,
-  namesWrittenBy,
-  type Selectors,
-  selectorsOf,
-} from "./eval/rule-inputs.ts";
+import { type CircleMember, circlesOf } from "./circles.ts";
+import type { Evaluation } from "./corrections/rule-reads.ts";
+import { fixedValueOf, mayRead, namesWrittenBy, parsedSelectors } from "./eval/rule-inputs.ts";
 import { type GroupPlan, tenantsReadBy } from "./plan.ts";
 import type { Rule } from "./rules/types.ts";
 
@@ -20,22 +16,37 @@ export interface PlannedRule {
 /** A tenant's groups and their owners. Replaced when either changes. */
 export class Assignment {
   readonly ids: readonly string[];
-  readonly ownerOf: (groupId: string) => string | undefined;
   /** The ruler has known these groups since this time. */
   readonly sinceMs: number;
   readonly #plans: () => readonly GroupPlan[];
+  readonly #rulerOf: (groupId: string) => string | undefined;
+  readonly #evaluation: Evaluation | undefined;
   #writers: Map<string, PlannedRule[]> | undefined;
+  #circles: ReadonlyMap<string, CircleMember> | undefined;
 
+  /** `evaluation` is undefined while nothing is corrected, and circles then get no special treatment. */
   constructor(
     ids: readonly string[],
-    ownerOf: Assignment["ownerOf"],
+    rulerOf: (groupId: string) => string | undefined,
     plans: () => readonly GroupPlan[],
     sinceMs: number,
+    evaluation: Evaluation | undefined,
   ) {
     this.sinceMs = sinceMs;
     this.ids = ids;
-    this.ownerOf = ownerOf;
+    this.#rulerOf = rulerOf;
     this.#plans = plans;
+    this.#evaluation = evaluation;
+  }
+
+  /** The groups of a circle have one owner, which corrects them together. */
+  ownerOf(groupId: string): string | undefined {
+    return this.#rulerOf(this.circleOf(groupId)?.groups[0]?.stored.id ?? groupId);
+  }
+
+  circleOf(groupId: string): CircleMember | undefined {
+    this.#circles ??= this.#evaluation && circlesOf(this.#plans(), this.#evaluation);
+    return this.#circles?.get(groupId);
   }
 
   /** Returns the rules that write this metric name, or all rules if it is undefined. */
@@ -100,6 +111,17 @@ export class Inputs {
     return Promise.all(inputs);
   }
 
+  /** Tells whether another group of the circle is due, and has yet to write a step that comes before this one. */
+  isCircleBehind({ stored: { tenant, id }, offsetMs }: GroupPlan, timeMs: number): boolean {
+    const groups = this.#deps.assignmentOf(tenant)?.circleOf(id)?.groups ?? [];
+    const own = groups.findIndex(({ stored }) => stored.id === id);
+    return groups.some((other, at) => {
+      const owedMs = this.#deps.ownProgress(tenant, other.stored.id)?.owedMs ?? Infinity;
+      const leadMs = timeMs - offsetMs - (owedMs - other.offsetMs);
+      return at !== own && owedMs <= timeMs && (leadMs > 0 || (leadMs === 0 && at < own));
+    });
+  }
+
   /** Returns a group's progress from its owner, or undefined if no ruler reports it. */
   async progressOf({ stored: { tenant, id } }: GroupPlan): Promise<GroupProgress | undefined> {
     const owner = this.#deps.assignmentOf(tenant)?.ownerOf(id);
@@ -131,24 +153,11 @@ export class Inputs {
 
 function groupsReadBy(reader: GroupPlan, assignment: Assignment): GroupPlan[] {
   const plans = new Set<GroupPlan>();
-  for (const matchers of reader.rules.flatMap((rule) => parsedSelectors(rule, reader))) {
+  for (const matchers of reader.rules.flatMap((rule) => parsedSelectors(rule, reader.limits))) {
     for (const { plan, rule } of assignment.writersOf(fixedValueOf(matchers, METRIC_NAME))) {
       if (plan.stored.id === reader.stored.id || plans.has(plan)) continue;
       if (mayRead([matchers], rule)) plans.add(plan);
     }
   }
   return [...plans];
-}
-
-const SELECTORS = new WeakMap<Rule, Selectors>();
-
-/** An expression that does not parse reads nothing: its evaluation reports the error. */
-export function parsedSelectors(rule: Rule, { limits }: GroupPlan): Selectors {
-  try {
-    const selectors = SELECTORS.get(rule) ?? selectorsOf(rule, limits);
-    SELECTORS.set(rule, selectors);
-    return selectors;
-  } catch {
-    return [];
-  }
 }

@@ -20,6 +20,8 @@ export interface Facts {
   readonly backlogMs: number;
   /** If the tenant's writes fail now, this is when they last did, on the monotonic clock. */
   readonly failedAtMs: number | undefined;
+  /** Tells whether a group that is in a circle with this one owes a step that comes before this time's. */
+  readonly isCircleBehind: (timeMs: number) => boolean;
   /** These two cost a call, so they are absent until an action has asked for them. */
   readonly isStorageUp?: boolean;
   readonly inputs?: readonly Input[];
@@ -116,6 +118,8 @@ function forAge(state: Running, facts: Facts, timeMs: number): Action | undefine
 function forInputs(state: Running, facts: Facts, timeMs: number): Action | undefined {
   const { plan, options, nowMs, inputs } = facts;
   const isLate = nowMs - timeMs > Math.min(LATE_MS, plan.intervalMs);
+  // A step that missed its input would spoil all later steps of the circle.
+  if (!isLate && facts.isCircleBehind(timeMs)) return waitFor("inputs", INPUT_POLL_MS);
   if (!isLate && state.kind === "on-time" && facts.backlogMs < -RECOVERY_MS) return undefined;
   if (inputs === undefined) return { do: "ask-inputs" };
   const { workMs, waitedMs } = effortOf(state);

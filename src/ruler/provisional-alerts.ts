@@ -8,11 +8,10 @@ import type { VectorRequest } from "../query/vector-service.ts";
 import { type Alerts, alertsOf } from "./eval/alerts.ts";
 import { type EvaluatorDependencies, GroupEvaluator } from "./eval/group-evaluator.ts";
 import { labelsKey } from "./eval/label-sets.ts";
-import { testsAbsence } from "./eval/rule-inputs.ts";
+import { parsedSelectors, testsAbsence } from "./eval/rule-inputs.ts";
 import type { RuleIo, RuleResult } from "./eval/rule-io.ts";
 import type { RuleState } from "./eval/rule-state.ts";
 import { type Provisional, takeAlerts } from "./group-state.ts";
-import { parsedSelectors } from "./inputs.ts";
 import type { Outages } from "./outages.ts";
 import { evaluationTimeMs, type GroupPlan, nextTimeMs, tenantsReadBy } from "./plan.ts";
 import type { Rule } from "./rules/types.ts";
@@ -218,7 +217,7 @@ export class ProvisionalAlerts implements Provisional {
     for (const one of copy.rules) {
       if (one.rule.kind !== "alert") continue;
       const { alerts: before, isMuted: wasMuted } = one;
-      const readsSamples = parsedSelectors(one.rule, plan).length > 0;
+      const readsSamples = parsedSelectors(one.rule, plan.limits).length > 0;
       this.#confirmation =
         readsSamples && completeMs !== undefined
           ? { rule: one.rule, timeMs: completeMs }

@@ -117,6 +117,7 @@ export class Ruler implements RulerClient {
         ...deps,
         ...deps.corrections,
         writersOf: (tenant, name) => this.writersOf(tenant, name),
+        circleOf: ({ stored }) => assignmentOf(stored.tenant)?.circleOf(stored.id),
         idsOf: (tenant) => assignmentOf(tenant)?.ids ?? [],
         rulesSinceMs: (tenant) => assignmentOf(tenant)?.sinceMs ?? 0,
         doneMs: (tenant, id) => {
@@ -331,7 +332,7 @@ export class Ruler implements RulerClient {
 
   #check(): void {
     const rulers = this.#deps.liveRulers();
-    const basis = JSON.stringify([rulers, this.#deps.limits.version]);
+    const basis = JSON.stringify([rulers, this.#deps.limits.version, this.#evaluation()]);
     if (this.#stopped.signal.aborted) return;
     this.#runnerDeps.pauses.check();
     this.#deps.outages.noteRefused(this.#deps.refusedAmong([...this.#assignments.keys()]));
@@ -341,6 +342,12 @@ export class Ruler implements RulerClient {
     // Owners may change, and the last one may have applied a change that this ruler has missed.
     this.#catalog.reloadMissed();
     this.#assign(undefined);
+  }
+
+  /** Returns undefined while nothing is corrected. Rulers of release 0.5.0 know no circles, and all must agree on the owners. */
+  #evaluation(): CorrectionDependencies["evaluation"] | undefined {
+    const { corrections } = this.#deps;
+    return corrections?.hasOldMembers() === false ? corrections.evaluation : undefined;
   }
 
   /** Derives the downtime from the stored cursors. Ingesters may have been down as long, as when they share the process. */
@@ -371,25 +378,25 @@ export class Ruler implements RulerClient {
     const { limits, state, liveRulers, clock } = this.#deps;
     this.#runnerDeps.pauses.check();
     const rulers = liveRulers();
-    const ring = JSON.stringify(rulers);
+    const [ring, evaluation] = [JSON.stringify(rulers), this.#evaluation()];
     const all = (): Set<string> =>
       new Set([...this.#catalog.tenants.keys(), ...this.#assignments.keys()]);
     let progress: Promise<Progress | undefined> | undefined;
     for (const tenant of only === undefined ? all() : [only]) {
       const own = limits.forTenant(tenant);
-      const basis = [ring, own, ...this.#groupsOf(tenant)];
+      const basis = [ring, evaluation, own, ...this.#groupsOf(tenant)];
       const known = this.#settled.get(tenant);
       // Planning every group again at each poll would stall pushes.
       if (known?.length === basis.length && known.every((one, at) => one === basis[at])) continue;
-      const ownerOf = ownersOf(rulers, tenant, own.rulerTenantShardSize);
+      const rulerOf = ownersOf(rulers, tenant, own.rulerTenantShardSize);
       const groups = new Map(this.#groupsOf(tenant).map((stored) => [stored.id, stored]));
       const plans = () => Array.from(groups.values(), (one) => this.#planOf(one));
       for (const id of this.#assignments.get(tenant)?.ids ?? []) {
         if (!groups.has(id)) state.removeProgress(id);
       }
       const ids = [...groups.keys()];
-      if (ids.length > 0)
-        this.#assignments.set(tenant, new Assignment(ids, ownerOf, plans, clock.nowMs()));
+      const assignment = new Assignment(ids, rulerOf, plans, clock.nowMs(), evaluation);
+      if (ids.length > 0) this.#assignments.set(tenant, assignment);
       else this.#assignments.delete(tenant);
       const before = this.#runners.get(tenant) ?? new Map<string, GroupRunner>();
       const runners = new Map<string, GroupRunner>();
@@ -402,7 +409,7 @@ export class Ruler implements RulerClient {
       for (const [id, stored] of groups) {
         let runner = before.get(id);
         if (runner !== undefined && this.#superseded.has(runner)) runner = undefined;
-        const owner = ownerOf(id);
+        const owner = assignment.ownerOf(id);
         if (owner !== this.#options.id) {
           // An owner that started after a file went bad has no good version of it.
           const mayBeUnknown = unreadable.has(stored.namespace) || unreadable.has("");
@@ -439,7 +446,7 @@ export class Ruler implements RulerClient {
         .map(async ([id, runner]) => {
           this.#corrector?.forget(runner.plan);
           if (!groups.has(id)) return await this.#remove(runner);
-          await (ownerOf(id) === undefined ? runner.stop() : runner.handOver());
+          await (rulerOf(id) === undefined ? runner.stop() : runner.handOver());
         });
       if (isUpdated || ended.length > 0) this.#deps.metrics.configUpdates.inc({ user: tenant });
       if (ended.length > 0) this.#track(Promise.all(ended).then(() => this.#forgetIfIdle(tenant)));

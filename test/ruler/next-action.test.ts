@@ -35,6 +35,7 @@ const DUE: Facts = {
   monotonicMs: 50 * S,
   backlogMs: -Infinity,
   failedAtMs: undefined,
+  isCircleBehind: () => false,
 };
 
 const ON_TIME: Running = { kind: "on-time" };
@@ -105,6 +106,13 @@ const ACTIONS: [name: string, state: RunnerState, facts: Partial<Facts>, action:
     { ...wait("storage", S), do: "evaluate-alerts", failedAtMs: 49 * S },
   ],
   ["one write has failed, which is no outage yet", ON_TIME, { failedAtMs: 49 * S }, EVALUATE],
+  ["its circle owes an earlier step", ON_TIME, { isCircleBehind: () => true }, wait("inputs", 250)],
+  [
+    "its circle has owed an earlier step for an interval",
+    ON_TIME,
+    at(1021, { isCircleBehind: () => true, inputs: [] }),
+    EVALUATE,
+  ],
   ["senders deliver a backlog", ON_TIME, { backlogMs: 30 * S }, wait("backlog", S)],
   ["the backlog is almost due", ON_TIME, { backlogMs: 99.5 }, wait("backlog", 100)],
   ["an outage ended lately", ON_TIME, { backlogMs: -120 * S }, { do: "ask-inputs" }],

@@ -30,13 +30,15 @@ import { withMemory } from "./window.ts";
 
 export interface WindowDependencies
   extends Pick<CompareContext, "io" | "stored" | "clock" | "evaluation" | "signal">,
-    Pick<MarkContext, "writersOf"> {
+    Pick<MarkContext, "writersOf" | "circleOf"> {
   readonly appender: Pick<SeriesAppender, "append">;
   readonly limits: LimitsSource;
   readonly memory: ProcessMemory;
   readonly metrics: TenantMetrics;
   /** Returns the tenant's pending and finished series deletions. */
   readonly deletionsOf: (tenant: string) => Promise<readonly SeriesDeletion[]>;
+  /** It is told of the times at which the item's results may have changed. */
+  readonly onChanged: (item: Item, times: Span) => void;
   readonly storeBlock: (buffer: SampleBuffer) => Promise<unknown>;
 }
 
@@ -71,19 +73,46 @@ export function nextWindow(
   ledger: Ledger,
   doneMs: number,
   passed: ReadonlyMap<Item, number>,
-  { clock, evaluation }: Pick<WindowDependencies, "clock" | "evaluation">,
+  deps: Pick<WindowDependencies, "clock" | "evaluation" | "circleOf">,
 ): Window | undefined {
+  const { clock } = deps;
   for (const version of ledger.versions) {
     const { plan, items, size } = version;
     const due = (item: Item): Span[] => dueSteps(item, doneMs, passed, clock.monotonicMs());
     const run = joined(items.flatMap(due), plan.intervalMs).at(-1);
     if (run === undefined) continue;
     const steps = size.firstOf(plan, run);
-    const isStepwise = (item: Item): boolean =>
-      within(plan, due(item), steps).length > 0 && readsBack(plan, item.rule, evaluation);
-    return { version, steps: items.some(isStepwise) ? [steps[0], steps[0]] : steps };
+    const isSingle = items.some(
+      (item) => within(plan, due(item), steps).length > 0 && goesStepwise(item, deps),
+    );
+    return { version, steps: isSingle ? [steps[0], steps[0]] : steps };
   }
   return undefined;
+}
+
+/** Returns the earliest step to correct of the rules that have these names. */
+export function firstStep(
+  ledger: Ledger,
+  names: Pick<ReadonlySet<string>, "has">,
+  doneMs: number,
+  passed: ReadonlyMap<Item, number>,
+  nowMs: number,
+): Window | undefined {
+  let first: Window | undefined;
+  for (const item of ledger.items.filter(({ rule }) => names.has(rule.name))) {
+    const timeMs = dueSteps(item, doneMs, passed, nowMs)[0]?.[0] ?? Infinity;
+    if (timeMs < (first?.steps[0] ?? Infinity))
+      first = { version: item.version, steps: [timeMs, timeMs] };
+  }
+  return first;
+}
+
+/** Tells whether a step may depend on the rule's earlier steps. */
+function goesStepwise(
+  { version: { plan }, rule }: Item,
+  { evaluation, circleOf }: Pick<WindowDependencies, "evaluation" | "circleOf">,
+): boolean {
+  return circleOf(plan)?.rules.has(rule.name) === true || readsBack(plan, rule, evaluation);
 }
 
 function dueSteps(
@@ -125,7 +154,7 @@ export function correctWindow(
       const startMs = clock.monotonicMs();
       if (within(plan, dueSteps(item, Infinity, passed, startMs), steps).length === 0) continue;
       // An earlier rule has just made it dirty, and the next windows take it step by step.
-      if (steps[0] < steps[1] && readsBack(plan, item.rule, deps.evaluation)) continue;
+      if (steps[0] < steps[1] && goesStepwise(item, deps)) continue;
       try {
         const result = await withMemory(memory, tenant, (reserve) =>
           correctRule(
@@ -212,7 +241,7 @@ async function correctRule(
   for (const { steps, reason } of undecidable({ plan, rule }, rest, facts))
     leaveAlone(steps, reason);
   const cuts = new DeletedIntervals(await context.deletionsOf(plan.stored.tenant));
-  const isStepwise = readsBack(plan, rule, evaluation);
+  const isStepwise = goesStepwise(item, context);
   const texts = ledger.items
     .filter((one) => one.rule.name === rule.name)
     .map((one) => ({ plan: one.version.plan, rule: one.rule, span: one.version.span }));
@@ -261,14 +290,14 @@ async function correctRule(
       isTaken = await append(item, differences, context, (reason) => (limit = reason));
     } finally {
       // A write that has failed may have stored a part.
-      if (isTaken) ledger.markReaders(item, changed, clock.nowMs());
+      if (isTaken) context.onChanged(item, changed);
       if (differences.some(({ timeMs, isAdded }) => timeMs === steps[1] && isAdded))
         ledger.markNext(item, steps[1]);
     }
     if (!isTaken && isStepwise) {
       leaveAlone(
         steps,
-        "the rule reads its own or later results, and those times are beyond out_of_order_time_window",
+        "the rule depends on its own or later results, and those times are beyond out_of_order_time_window",
       );
       continue;
     }

@@ -14,12 +14,19 @@ import type { GroupPlan } from "../plan.ts";
 import { Sleeper } from "../sleeper.ts";
 import type { Cursor } from "../store/state-format.ts";
 import type { StateStore } from "../store/state-store.ts";
-import { correctWindow, nextWindow, type WindowDependencies } from "./correct-window.ts";
+import {
+  correctWindow,
+  firstStep,
+  nextWindow,
+  type Window,
+  type WindowDependencies,
+} from "./correct-window.ts";
 import { inheritLedgers } from "./heirs.ts";
 import type { Item } from "./ledger.ts";
+import { markCircle } from "./mark-touched.ts";
 import { CORRECTION_SOURCE, type RuleBlockDependencies, storeBlock } from "./rule-blocks.ts";
 import { RuleTexts, recordingRules, textId } from "./rule-texts.ts";
-import type { RuleCorrections } from "./steps.ts";
+import type { RuleCorrections, Span } from "./steps.ts";
 import { Poll, type WatchDependencies, WatchedGroup } from "./watched-group.ts";
 import { lastWrittenMs } from "./written-steps.ts";
 
@@ -38,7 +45,7 @@ export interface CorrectionDependencies
 
 export interface CorrectorDependencies
   extends CorrectionDependencies,
-    Pick<WindowDependencies, "io" | "limits" | "metrics" | "writersOf">,
+    Pick<WindowDependencies, "io" | "limits" | "metrics" | "writersOf" | "circleOf">,
     Pick<WatchDependencies, "rulesSinceMs">,
     Pick<RuleBlockDependencies, "logger"> {
   readonly clock: Clock;
@@ -260,20 +267,52 @@ export class Corrector {
     }
   }
 
-  /** Returns whether it has written anything, or undefined if the group has nothing to correct. */
+  /** Returns the groups of this ruler that are in a circle with this one, in their order. */
+  #circleOf({ ledger }: WatchedGroup): WatchedGroup[] {
+    const plans = this.#deps.circleOf(ledger.current.plan)?.groups ?? [];
+    return plans.flatMap((plan) => this.#groupOf(plan) ?? []);
+  }
+
+  /** A circle's steps go in the order of time, whichever group has them, so each is corrected once. */
+  #nextFor(own: WatchedGroup, passed: Map<Item, number>): [WatchedGroup, Window] | undefined {
+    const deps = this.#deps;
+    const doneMsOf = ({ isReady, ledger }: WatchedGroup): number | undefined => {
+      const { tenant, id } = ledger.current.plan.stored;
+      return isReady ? deps.doneMs(tenant, id) : undefined;
+    };
+    let first: [WatchedGroup, Window] | undefined;
+    for (const group of this.#circleOf(own)) {
+      const [names, doneMs] = [deps.circleOf(group.ledger.current.plan)?.rules, doneMsOf(group)];
+      if (names === undefined || doneMs === undefined) continue;
+      const step = firstStep(group.ledger, names, doneMs, passed, deps.clock.monotonicMs());
+      if (step && step.steps[0] < (first?.[1].steps[0] ?? Infinity)) first = [group, step];
+    }
+    const doneMs = doneMsOf(own);
+    if (first !== undefined || doneMs === undefined) return first;
+    const window = nextWindow(own.ledger, doneMs, passed, deps);
+    return window && [own, window];
+  }
+
+  #markReaders(group: WatchedGroup, item: Item, times: Span): void {
+    const nowMs = this.#deps.clock.nowMs();
+    group.ledger.markReaders(item, times, nowMs);
+    for (const other of this.#circleOf(group))
+      if (other !== group) markCircle(other.ledger, item, times, { ...this.#deps, nowMs });
+  }
+
+  /** Returns whether it has written anything, or undefined if the group and its circle have nothing to correct. */
   async #correctNext(
-    group: WatchedGroup,
+    own: WatchedGroup,
     passed: Map<Item, number>,
     deletionsOf: WindowDependencies["deletionsOf"],
     sleeper: Sleeper,
   ): Promise<boolean | undefined> {
     const deps = this.#deps;
+    const next = this.#nextFor(own, passed);
+    if (next === undefined) return undefined;
+    const [group, window] = next;
     const { ledger, signal } = group;
     const { stored } = ledger.current.plan;
-    const doneMs = deps.doneMs(stored.tenant, stored.id);
-    const window =
-      doneMs !== undefined && group.isReady && nextWindow(ledger, doneMs, passed, deps);
-    if (!window) return undefined;
     const leave = await this.#gate.enter(stored.tenant, signal).catch(() => undefined);
     if (leave === undefined) return undefined;
     const folder = this.#folders.pop()!;
@@ -284,6 +323,7 @@ export class Corrector {
         ...deps,
         signal,
         deletionsOf,
+        onChanged: (item, times) => this.#markReaders(group, item, times),
         storeBlock: (buffer) => storeBlock(stored, buffer, target, deps),
       });
       if (isWritten) group.wroteMs = deps.clock.monotonicMs();

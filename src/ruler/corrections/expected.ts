@@ -7,6 +7,7 @@ import type { Labels } from "../../model/labels.ts";
 import type { Sample } from "../../promql/engine/result-vector.ts";
 import type { VectorResult } from "../../query/vector-service.ts";
 import { TIED_VALUES } from "../../storage/warnings.ts";
+import type { CircleOf } from "../circles.ts";
 import { labelsKey } from "../eval/label-sets.ts";
 import { ITEMS_PER_STEP, paced } from "../eval/pace.ts";
 import { doubtOf, type RuleIo, reasonOf } from "../eval/rule-io.ts";
@@ -21,6 +22,8 @@ export interface EvaluationContext {
   readonly io: Pick<RuleIo, "query">;
   readonly clock: Clock;
   readonly evaluation: Evaluation;
+  /** A backfill lacks it, and the group's owner corrects its steps afterwards. */
+  readonly circleOf?: CircleOf;
   readonly signal: AbortSignal;
   /** It is told of memory before that is used, and may throw. */
   readonly reserve: (bytes: number) => void;
@@ -57,7 +60,8 @@ export async function expectedOf(
   const { io, clock, signal } = context;
   const { intervalMs } = plan;
   const expected: Expected = { series: new Map(), failures: new Map(), warnings: new Set() };
-  const hides = readsBack(plan, rule, context.evaluation);
+  const later = context.circleOf?.(plan)?.rules.get(rule.name) ?? [];
+  const hides = later.length > 0 || readsBack(plan, rule, context.evaluation);
   const onGuess = (): void => void expected.warnings.add(READS_LATER);
   let [failures, lastError] = [0, ""];
 
@@ -77,7 +81,7 @@ export async function expectedOf(
       query: rule.expr,
       timeMs: fromMs,
       range: { endMs: toMs, stepMs: isSingle ? 0 : intervalMs },
-      hidden: hides ? laterSamples(plan, rule, fromMs + plan.offsetMs, onGuess) : undefined,
+      hidden: hides ? laterSamples(plan, rule, later, fromMs + plan.offsetMs, onGuess) : undefined,
       checkSize: (bytes: number) => context.reserve(2 * bytes),
     };
     let result: VectorResult;

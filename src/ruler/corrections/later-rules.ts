@@ -1,6 +1,6 @@
 /**
  * At a past step, the samples of a rule itself and of the group's later rules exist already. A live rule sees
- * those only up to before its sample time, so they are hidden from it.
+ * those only up to before its sample time, so they are hidden from it. So are those of later groups in its circle.
  */
 import { compareText } from "../../base/text-order.ts";
 import { type Labels, labelValue, METRIC_NAME } from "../../model/labels.ts";
@@ -17,6 +17,7 @@ const FEDERATED_LABEL = /^(?:original_)*__tenant_id__$/;
 export function laterSamples(
   plan: GroupPlan,
   reader: Rule,
+  ofLaterGroups: readonly Rule[],
   timeMs: number,
   onGuess: () => void,
 ): HiddenSamples {
@@ -32,7 +33,7 @@ export function laterSamples(
     const name = fixedValueOf(matchers, METRIC_NAME);
     const isRead = (rule: Rule): boolean =>
       (name === undefined || namesWrittenBy(rule).includes(name)) && mayRead([matchers], rule);
-    const later = plan.rules.slice(position).filter(isRead);
+    const later = plan.rules.slice(position).concat(ofLaterGroups).filter(isRead);
     if (later.length === 0) return undefined;
     const earlier = plan.rules.slice(0, position);
     // Only the group itself writes at its hashed millisecond, but anybody may at a whole second.

@@ -234,6 +234,12 @@ export class Ledger {
     this.clean(item, times);
   }
 
+  /** Notes that the item's steps within these times miss a change of their input. */
+  noteSteps({ version, rule }: Item, times: Span, reason: string, nowMs: number): void {
+    for (const span of within(version.plan, [times], version.span))
+      this.#note(rule.name, span, reason, nowMs);
+  }
+
   #note(rule: string, [fromMs, toMs]: Span, text: string, atMs: number): void {
     const reason = text.slice(0, NOTE_LENGTH_MAX);
     const last = this.#notes.get(rule);

@@ -1,19 +1,22 @@
 /** Marks the steps that read touched times and may have been evaluated before the samples came. */
 
 import { nameTest } from "../../storage/name-filter.ts";
-import { mayRead } from "../eval/rule-inputs.ts";
+import { type CircleOf, readsAhead } from "../circles.ts";
+import { mayRead, maySelect } from "../eval/rule-inputs.ts";
 import { isSameRule } from "../eval/rule-state.ts";
 import type { PlannedRule } from "../inputs.ts";
 import { type GroupPlan, tenantsReadBy } from "../plan.ts";
+import { quoted } from "../rules/subject.ts";
 import type { Touch } from "./late-input.ts";
 import type { Item, Ledger } from "./ledger.ts";
 import { type Evaluation, type Read, readsBack, readsOf, timesReading } from "./rule-reads.ts";
-import { clipped, type Span, stepsIn } from "./steps.ts";
+import { clipped, type Span, shareSteps, stepsIn } from "./steps.ts";
 
 export interface MarkContext {
   readonly evaluation: Evaluation;
   /** Returns the tenant's rules that write this metric name, or all of them. */
   readonly writersOf: (tenant: string, name: string | undefined) => readonly PlannedRule[];
+  readonly circleOf: CircleOf;
   /** Returns the time since which the tenant's rules have been those of `writersOf`. */
   readonly rulesSinceMs: (tenant: string) => number;
   readonly nowMs: number;
@@ -21,6 +24,8 @@ export interface MarkContext {
 
 /** A result that is later than its query offset by this much, or by two intervals, is no punctual evaluation's. */
 const UNPUNCTUAL_MS = 2 * 60_000;
+/** A result that is later than its query offset by this much may be a revision. */
+const REVISED_MS = 5_000;
 const CYCLE_RULES_MAX = 1_000;
 
 /** Returns whether the results of other rules have made a step dirty. */
@@ -85,13 +90,11 @@ function markFollowers(
   const mark = (touch: Touch, times: Span | undefined, writer?: PlannedRule): void => {
     const missed = times && missing(plan, read, touch, times);
     if (!missed || stepsIn(plan, missed) === undefined) return;
-    if (
-      writer &&
-      writer.plan.stored.id !== plan.stored.id &&
-      feedsBack(item, read, writer, context)
-    )
-      return;
-    if (ledger.mark(item, missed, touch.names !== undefined)) isMarked = true;
+    const reason = writer && endlessCircle(ledger, item, read, writer, context);
+    if (reason === undefined)
+      isMarked = ledger.mark(item, missed, touch.names !== undefined) || isMarked;
+    else if (readsAhead(read) || mayBeRevision(writer!.plan, touch))
+      ledger.noteSteps(item, missed, reason, context.nowMs);
   };
   for (const touch of touches)
     if (touch.isBackfill && read.name !== undefined) mark(touch, touch.times);
@@ -125,18 +128,59 @@ function isUnpunctual({ offsetMs, intervalMs }: GroupPlan, { lateMs }: Touch): b
   return lateMs > offsetMs + Math.max(UNPUNCTUAL_MS, 2 * intervalMs);
 }
 
-/** Tells whether the writer reads the item's results, through any rules. Rules that read each other would correct each other for ever. */
-function feedsBack(item: Item, read: Read, writer: PlannedRule, context: MarkContext): boolean {
+function mayBeRevision({ offsetMs }: GroupPlan, { lateMs }: Touch): boolean {
+  return lateMs > offsetMs + REVISED_MS;
+}
+
+/** Marks the steps of a group's rules in a circle that read these results of another of its groups. */
+export function markCircle(ledger: Ledger, writer: Item, times: Span, context: MarkContext): void {
+  const { rules } = context.circleOf(ledger.current.plan) ?? {};
+  for (const item of ledger.items) {
+    const { plan } = item.version;
+    const later = rules?.get(item.rule.name);
+    if (later === undefined) continue;
+    const isLater = later.some((rule) => isSameRule(rule, writer.rule));
+    const bounds: Span = [isLater ? times[0] + 1 : 0, context.nowMs - plan.offsetMs];
+    for (const read of readsOf(plan, item.rule, context.evaluation))
+      if (!readsAhead(read) && mayRead([read.matchers], writer.rule))
+        ledger.mark(item, clipped(timesReading(read, times), bounds), writer.sureMs <= times[1]);
+  }
+}
+
+/** If the item and the writer would correct each other for ever, returns why. That follows the word "because". */
+function endlessCircle(
+  ledger: Ledger,
+  item: Item,
+  read: Read,
+  writer: PlannedRule,
+  context: MarkContext,
+): string | undefined {
+  const { plan } = item.version;
+  const { id, tenant } = writer.plan.stored;
+  if (id === plan.stored.id || writer.rule.kind !== "record") return undefined;
+  const hasLostOrder =
+    item.version !== ledger.current &&
+    read.aheadMs === 0 &&
+    shareSteps(plan, writer.plan) &&
+    context.circleOf(plan)?.rules.has(item.rule.name) !== true;
+  const what =
+    (readsAhead(read) && "reads later results") ||
+    (tenant !== plan.stored.tenant && `reads tenant ${tenant}'s results`) ||
+    (hasLostOrder && "then read simultaneous results");
+  if (!what || !feedsBack(item, writer, context)) return undefined;
+  return `the rule ${what} of ${quoted(writer.rule.name)}, which depend on its own`;
+}
+
+/** Tells whether the writer reads the item's results, through any recording rules. */
+function feedsBack(item: Item, writer: PlannedRule, context: MarkContext): boolean {
   const { id } = item.version.plan.stored;
   const found = new Set([writer]);
   for (const { plan, rule } of found) {
     if (plan.stored.id === id && isSameRule(rule, item.rule)) return true;
     if (found.size > CYCLE_RULES_MAX) return false;
     for (const { name, matchers } of readsOf(plan, rule, context.evaluation)) {
-      // A selector without a name may read every rule, so such a cycle is cut at that selector.
-      if (name === undefined && read.name !== undefined) continue;
       for (const other of tenantsReadBy(plan).flatMap((one) => context.writersOf(one, name)))
-        if (mayRead([matchers], other.rule)) found.add(other);
+        if (maySelect([matchers], other.rule)) found.add(other);
     }
   }
   return false;

@@ -29,6 +29,19 @@ export function selectorsOf({ expr }: Rule, limits: Limits): Selectors {
   return selectors;
 }
 
+const SELECTORS = new WeakMap<Rule, Selectors>();
+
+/** An expression that does not parse reads nothing: its evaluation reports the error. */
+export function parsedSelectors(rule: Rule, limits: Limits): Selectors {
+  try {
+    const selectors = SELECTORS.get(rule) ?? selectorsOf(rule, limits);
+    SELECTORS.set(rule, selectors);
+    return selectors;
+  } catch {
+    return [];
+  }
+}
+
 /** Reports whether the expression asks for missing series. Throws an OpError if it does not parse. */
 export function testsAbsence({ expr }: Rule, limits: Limits): boolean {
   const nodes = [parsedQuery(expr, limits)];

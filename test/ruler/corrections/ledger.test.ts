@@ -33,6 +33,7 @@ function arrive(ledger: Ledger, from: number, arrived: number): number[][] {
   markTouched(ledger, "t", [{ kind: "push", ...touch }], {
     evaluation,
     writersOf: () => [],
+    circleOf: () => undefined,
     rulesSinceMs: () => 0,
     nowMs: at(arrived),
   });

@@ -134,15 +134,6 @@ test("rules that record the same name neither withdraw nor overwrite each other'
     await assertSettled(site);
   }));
 
-test("groups that read each other stop correcting [slow]", () =>
-  Site.run([], async (site) => {
-    await site.put([{ record: "x", expr: `(y or vector(0)) + ${COUNT.expr}` }], ALIGNED);
-    await site.put([{ record: "y", expr: "x + 1" }], { ...ALIGNED, name: "other" });
-    await site.send(200, onlyA);
-    await lateB(site);
-    await assertSettled(site);
-  }));
-
 test("a result that may lack samples corrects nothing, and the rule shows the steps that wait [slow]", (t) =>
   Site.run([], async (site) => {
     await site.put([COUNT]);

@@ -22,9 +22,13 @@ const RULES = [
   { record: "highest", expr: "max(max_over_time(high[1m]))" },
 ];
 const LATER = { record: "later", expr: "sum_over_time(total[45s])" };
+/** These carry every change forward for ever, through both groups. */
+const SUM = { record: "sum", expr: "(carry offset 1s or vector(0)) + (total or vector(0))" };
+const CARRY = { record: "carry", expr: "sum + 1" };
 const GROUPS = [
-  { name: "g", interval: "10s", rules: RULES },
+  { name: "g", interval: "10s", rules: [...RULES, SUM] },
   { name: "reader", interval: "15s", rules: [LATER] },
+  { name: "circle", interval: "20s", rules: [CARRY] },
 ];
 const FIRST_S = 30;
 const SETTLED_S = 180;
