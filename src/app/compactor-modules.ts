@@ -3,6 +3,7 @@ import { instanceId } from "../cluster/ring-names.ts";
 import { CompactorComponent } from "../compactor/component.ts";
 import { ringOwnership } from "../compactor/ownership.ts";
 import { deletionState } from "../replication/deletion-state.ts";
+import { RetentionHolds } from "../ruler/store/retention-hold.ts";
 import { compactorOptions } from "./compactor-options.ts";
 import { deletionConfirmations } from "./deletion-confirmations.ts";
 import { membership } from "./membership.ts";
@@ -48,6 +49,7 @@ export const compactorModules: readonly Module<Parts>[] = [
         ...compactorOptions(config),
         ...(cluster.isSingleProcess && { clockSkewMs: 0 }),
       };
+      const holds = new RetentionHolds(bucket.bucketFor("compactor"), machine.clock);
       const part = new CompactorComponent(options, {
         ...machine,
         files: machine.fileSystem,
@@ -57,6 +59,7 @@ export const compactorModules: readonly Module<Parts>[] = [
         deletedTenants,
         indexes: bucketIndexes,
         awaitedIngesters: parts.deletionConfirmations,
+        ruleHold: (tenant, signal) => holds.of(tenant, signal),
         bucket: bucket.bucketFor("compactor"),
         ...(cluster.isSingleProcess
           ? {}

@@ -46,7 +46,8 @@ const JOBS_A_TURN = 4;
 const MIGRATIONS_A_TURN = 16;
 const EXPIRY_PERIOD_MS = 24 * 3_600_000;
 
-export interface CompactorDependencies extends Pick<CleanerDependencies, "awaitedIngesters"> {
+export interface CompactorDependencies
+  extends Pick<CleanerDependencies, "awaitedIngesters" | "ruleHold"> {
   readonly bucket: Bucket;
   readonly runner: JobRunner;
   readonly clock: Clock;

@@ -27,7 +27,7 @@ export type CompactorComponentOptions = Partial<CompactorOptions> &
   Pick<CompactorOptions, "directory">;
 
 export interface CompactorComponentDependencies
-  extends Pick<CompactorDependencies, "awaitedIngesters"> {
+  extends Pick<CompactorDependencies, "awaitedIngesters" | "ruleHold"> {
   readonly bucket: Bucket;
   readonly limits: LimitsSource;
   readonly clock: Clock;

@@ -91,7 +91,7 @@ export function compactorMetrics(registry: Registry) {
     ),
     deletionPaused: new Gauge({
       name: "muninn_compactor_deletion_paused",
-      help: "1 while the tenant's data is kept in doubt, by reason: clock, settings, series-deletions, tenant-mark, block, labels, successor, restore, no-compact, ingester.",
+      help: "1 while the tenant's data is kept in doubt, by reason: clock, settings, series-deletions, tenant-mark, block, labels, successor, restore, no-compact, ingester, rules.",
       labelNames: ["user", "reason"],
       registers,
     }),

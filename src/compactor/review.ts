@@ -9,6 +9,7 @@ import type { Times } from "./deletion/clock-check.ts";
 import type { MarkAges } from "./deletion/mark-ages.ts";
 import { misdatedPauseReason } from "./deletion/misdated.ts";
 import { type DeletionPlan, planDeletions } from "./deletion/planner.ts";
+import { type RuleHoldOf, seriesHold } from "./deletion/series-hold.ts";
 import { readTenantDeletion, type StoredTenantDeletion } from "./deletion/tenant-mark.ts";
 import { planTenantDeletion, type TenantDeletionPlan } from "./deletion/tenant-planner.ts";
 import type { Inventories, Inventory } from "./inventory.ts";
@@ -20,6 +21,8 @@ export interface ReviewDependencies {
   readonly inventories: Inventories;
   readonly limits: Pick<LimitsSource, "forTenant" | "pauseReason">;
   readonly times: { read(signal: AbortSignal): Promise<Times> };
+  /** Returns the time after which expired series may still be needed to correct recording rules. A dry run lacks it. */
+  readonly ruleHold?: RuleHoldOf;
   /** Absent where nothing is deleted. */
   readonly markAges?: MarkAges;
 }
@@ -87,9 +90,17 @@ export async function reviewTenant(
       : undefined;
   const times = await deps.times.read(signal);
   const limits = deps.limits.forTenant(tenant);
+  const plan = planOptionsOf(limits, options, isKnown ? deletions : []);
+  const hold = await seriesHold(
+    inventory,
+    plan,
+    times.nowMs,
+    async () => await deps.ruleHold?.(tenant, signal),
+  );
   const settings = {
     options,
-    plan: planOptionsOf(limits, options, isKnown ? deletions : []),
+    plan: hold === undefined ? plan : { ...plan, seriesHeldMs: hold.timeMs },
+    rulesPauseReason: hold?.pauseReason,
     partialDelayMs: limits.compactorPartialBlockDeletionDelayMs,
     limitsPauseReason: deps.limits.pauseReason,
     deletionsPauseReason: isKnown

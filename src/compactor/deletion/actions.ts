@@ -101,6 +101,7 @@ export const PAUSE_KINDS = [
   "restore",
   "no-compact",
   "ingester",
+  "rules",
 ] as const;
 
 /** Why something is kept that might otherwise be destroyed. */

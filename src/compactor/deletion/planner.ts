@@ -45,6 +45,8 @@ export interface DeletionSettings {
   readonly limitsPauseReason?: string | undefined;
   /** Why the tenant's series deletions are unknown, or may be wrong. */
   readonly deletionsPauseReason?: string | undefined;
+  /** Why expired series are kept for longer than usual. */
+  readonly rulesPauseReason?: string | undefined;
   /** The list is readable in spite of that reason, so marks can be reviewed. */
   readonly areDeletionsKnown?: boolean;
 }
@@ -204,6 +206,7 @@ function pauseReasonsOf(
     ["clock", times.pauseReason],
     ["settings", settings.limitsPauseReason],
     ["series-deletions", settings.deletionsPauseReason],
+    ["rules", settings.rulesPauseReason],
     [
       "block",
       first &&

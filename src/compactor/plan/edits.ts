@@ -6,7 +6,7 @@ import { type BlockRange, inclusive, overlaps, type TimeRange } from "../../base
 import type { SeriesDeletion } from "../../blocks/deletions/series-deletions.ts";
 import { storedRange } from "../../model/point-times.ts";
 import type { AppliedEdits, BlockMeta, SeriesExpiry } from "../../tsdb/block/block-meta.ts";
-import { expiryId, isWithin, type Retention, seriesExpiry } from "./expiry.ts";
+import { expiryId, expiryTimesMs, isWithin, type Retention, seriesExpiry } from "./expiry.ts";
 import { hasBeenThrough } from "./hints.ts";
 import type { Job } from "./job.ts";
 
@@ -25,15 +25,15 @@ export interface DeletionPolicy {
   readonly retention: Retention;
   /** Deletion is paused for the clock or the settings, so nothing expires. */
   readonly isExpiryPaused?: boolean;
+  /** Recording rules may still need the series that have expired after this time. */
+  readonly seriesHeldMs?: number;
 }
 
-export function editsOf(
-  range: BlockRange,
-  { deletions, retention, isExpiryPaused }: DeletionPolicy,
-  nowMs: number,
-): BlockEdits {
+export function editsOf(range: BlockRange, policy: DeletionPolicy, nowMs: number): BlockEdits {
+  const { deletions, retention, isExpiryPaused, seriesHeldMs = nowMs } = policy;
   const touching = deletions.filter((deletion) => isTouchedBy(range, deletion));
-  const expiry = isExpiryPaused ? undefined : seriesExpiry(range, retention, nowMs);
+  const isHeld = expiryTimesMs(range, retention, nowMs).some((atMs) => atMs > seriesHeldMs);
+  const expiry = isExpiryPaused || isHeld ? undefined : seriesExpiry(range, retention, nowMs);
   const ids = touching.map(({ id }) => id);
   if (expiry === undefined) return { ids, deletions: touching };
   return { ids: [...ids, expiryId(expiry)], deletions: touching, expiry };

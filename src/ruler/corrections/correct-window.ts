@@ -237,7 +237,14 @@ async function correctRule(
     ledger.leaveAlone(item, steps, reason, clock.nowMs());
   const deletions = (await Promise.all(tenantsReadBy(plan).map(context.deletionsOf))).flat();
   const rest: Span = [window[0], item.dirty.at(-1)?.[1] ?? window[1]];
-  const facts = { limits, evaluation, deletions, nowMs: clock.nowMs() };
+  const nowMs = clock.nowMs();
+  const facts = {
+    limits,
+    evaluation,
+    deletions,
+    nowMs,
+    seriesExpiryMs: ledger.seriesExpiryMs(nowMs),
+  };
   for (const { steps, reason } of undecidable({ plan, rule }, rest, facts))
     leaveAlone(steps, reason);
   const cuts = new DeletedIntervals(await context.deletionsOf(plan.stored.tenant));

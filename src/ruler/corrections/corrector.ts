@@ -243,7 +243,10 @@ export class Corrector {
     // A bucket that hangs must leave time for corrections.
     for (const group of all)
       if (clock.monotonicMs() < untilMs - ROUND_MS / 2) await group.maintain();
-    if (hasOldMembers()) return;
+    if (hasOldMembers()) {
+      for (const { ledger } of all) ledger.dropHold();
+      return;
+    }
     const passed = new Map<Item, number>();
     const deletionsOf = this.#deletionReader(signal);
     for (let depth = 0; depth <= FOLLOW_UPS_MAX; depth++) {

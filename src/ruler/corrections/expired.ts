@@ -22,13 +22,15 @@ interface Times {
   /** Of the first sample. */
   readonly fromMs: number;
   readonly nowMs: number;
+  /** If the compactor holds series retention back, it has gone no further than this time. */
+  readonly seriesExpiryMs?: number;
 }
 
 /** The first input that may be gone, as a message. Series that are gone cannot be looked at, so selectors decide. */
 export function expiredInput(
   plan: GroupPlan,
   rules: readonly Rule[],
-  { fromMs, nowMs }: Times,
+  { fromMs, nowMs, seriesExpiryMs = nowMs }: Times,
   { limits, evaluation }: { readonly limits: LimitsSource; readonly evaluation: Evaluation },
 ): string | undefined {
   const window = { startMs: fromMs, endMs: fromMs, stepMs: 0 };
@@ -44,7 +46,9 @@ export function expiredInput(
       const possible = retention
         .slice(0, last + 1)
         .filter((one) => mayOverlap(matchers, one.matchers));
-      const over = shortestOver([...possible, ...commonPeriodsOf(own)], nowMs - minTimeMs);
+      const over =
+        shortestOver([...possible, ...commonPeriodsOf(own)], seriesExpiryMs - minTimeMs) ??
+        shortestOver([longestOf(retention), ...commonPeriodsOf(own)], nowMs - minTimeMs);
       if (over === undefined) continue;
       const whose = tenant === plan.stored.tenant ? "the tenant's" : `source tenant ${tenant}'s`;
       const reach = formatDuration(Math.max(0, Math.round((fromMs - minTimeMs) / 1000) * 1000));
@@ -102,6 +106,12 @@ function commonPeriodsOf(limits: Limits): Period[] {
     copiesLast ? copies : raw,
     { periodMs: limits.maxQueryLookbackMs, name: "max_query_lookback" },
   ];
+}
+
+/** Whole blocks expire after this period, which no hold delays. */
+function longestOf(periods: readonly Period[]): Period {
+  const lengthOf = ({ periodMs }: Period): number => periodMs || Infinity;
+  return periods.reduce((longest, one) => (lengthOf(one) > lengthOf(longest) ? one : longest));
 }
 
 function shortestOver(periods: readonly Period[], ageMs: number): Period | undefined {

@@ -2,8 +2,9 @@
 import { maxOf } from "../../base/arrays.ts";
 import { timeText } from "../../base/time-text.ts";
 import { mayRead } from "../eval/rule-inputs.ts";
-import type { GroupPlan } from "../plan.ts";
+import { type GroupPlan, tenantsReadBy } from "../plan.ts";
 import type { Rule } from "../rules/types.ts";
+import { HOLD_MARGIN_MS, HOLD_MS_MAX } from "../store/retention-hold.ts";
 import type { StoredCorrections } from "../store/state-format.ts";
 import { type Evaluation, readsOf, readsOwnTenant, timesReading } from "./rule-reads.ts";
 import {
@@ -29,6 +30,8 @@ export const TEXT_KEPT_MS: number = 7 * 86_400_000;
 const VERSIONS_MAX = 32;
 const NOTE_KEPT_MS = 86_400_000;
 const NOTE_LENGTH_MAX = 400;
+/** The ruler stops trusting a hold earlier than the compactor ends it, because their clocks may differ. */
+const HOLD_TRUSTED_MS = HOLD_MS_MAX - 2 * 3_600_000;
 const TEXT_GONE = "the text that the rule had then is no longer kept";
 
 /** This is one recording rule of a version. */
@@ -97,6 +100,8 @@ export class Ledger {
   readonly #evaluation: Evaluation;
   /** The keys are rule names. */
   readonly #notes = new Map<string, Note>();
+  /** Series that had not expired by this time are kept for the group. */
+  #settledMs: number | undefined;
 
   /** `storedMs` is the cursor that the last owner left, if there was one. */
   constructor(
@@ -120,12 +125,41 @@ export class Ledger {
     return this.versions.flatMap(({ items }) => items);
   }
 
+  get tenantsRead(): Set<string> {
+    return new Set(this.versions.flatMap(({ plan }) => tenantsReadBy(plan)));
+  }
+
+  /** Lets series retention advance to what is accounted for, unless a step up to `doneMs` is dirty. */
+  settle(doneMs: number, nowMs: number): void {
+    const settledMs = this.#heldMs(nowMs);
+    if (this.items.every(({ dirty }) => (dirty[0]?.[0] ?? Infinity) > doneMs))
+      this.#settledMs = Math.max(settledMs, Math.min(this.checkedMs, this.blocksMs));
+  }
+
+  /** Forgets the hold, because a compactor may have ignored it. */
+  dropHold(): void {
+    this.#settledMs = undefined;
+  }
+
+  /** Returns the time by which series must have expired for a compactor to have removed them. */
+  seriesExpiryMs(nowMs: number): number {
+    return Math.min(nowMs, this.#heldMs(nowMs));
+  }
+
+  /** A new hold begins in the future, because compactors do not know of it yet. */
+  #heldMs(nowMs: number): number {
+    const heldMs = this.#settledMs ?? -Infinity;
+    const isValid = nowMs - HOLD_TRUSTED_MS < heldMs && heldMs <= nowMs + HOLD_MARGIN_MS;
+    return (this.#settledMs = isValid ? heldMs : nowMs + HOLD_MARGIN_MS);
+  }
+
   has({ id, fromMs }: { readonly id: string; readonly fromMs: number }): boolean {
     return this.versions.some((one) => one.id === id && one.span[0] === fromMs);
   }
 
   /** Takes over the ledger of a removed group, whose last version has been closed. */
   inherit(old: Ledger): void {
+    if (!old.tenantsRead.isSubsetOf(this.tenantsRead)) this.dropHold();
     for (const version of old.versions) {
       if (version.items.length === 0 && version !== old.current) continue;
       if (this.has({ id: version.id, fromMs: version.span[0] })) continue;
@@ -151,6 +185,7 @@ export class Ledger {
       for (const [at, item] of current.items.entries()) item.rule = next.items[at]!.rule;
       return;
     }
+    if (!new Set(tenantsReadBy(plan)).isSubsetOf(this.tenantsRead)) this.dropHold();
     this.current = next;
     this.close(current, untilMs, cursorMs);
     this.former.push(current);
@@ -278,6 +313,9 @@ export class Ledger {
   restore(stored: StoredCorrections, texts: ReadonlyMap<string, RuleText>, nowMs: number): void {
     ({ checkedMs: this.checkedMs, blocksMs: this.blocksMs, firstMs: this.firstMs } = stored);
     this.blind = stored.blind;
+    // An edit may have added a source tenant, whose series were not held.
+    const held = new Set(stored.sources ?? [this.current.plan.stored.tenant]);
+    this.#settledMs = this.tenantsRead.isSubsetOf(held) ? stored.settledMs : undefined;
     for (const note of stored.notes ?? []) this.#notes.set(note.rule, note);
     const own = this.former[0] ?? this.current;
     let former: Version[] = [];
@@ -329,7 +367,10 @@ export class Ledger {
       };
     });
     const notes = this.#notes.size > 0 ? [...this.#notes.values()] : undefined;
-    return { savedMs, checkedMs, blocksMs, firstMs, blind, versions, notes };
+    const read = [...this.tenantsRead];
+    const sources = read.some((one) => one !== this.current.plan.stored.tenant) ? read : undefined;
+    const hold = { settledMs: this.#settledMs, sources };
+    return { savedMs, checkedMs, blocksMs, firstMs, ...hold, blind, versions, notes };
   }
 
   /** Says what the rules API shows of each rule name. Steps after `doneMs` have not been evaluated yet. */

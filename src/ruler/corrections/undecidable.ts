@@ -17,6 +17,8 @@ interface Context {
   readonly limits: LimitsSource;
   readonly evaluation: Evaluation;
   readonly nowMs: number;
+  /** If the compactor holds series retention back, it has gone no further than this time. */
+  readonly seriesExpiryMs?: number;
   /** These are the pending and finished series deletions of the tenants that the rule reads. */
   readonly deletions: readonly SeriesDeletion[];
 }
@@ -26,12 +28,17 @@ export function undecidable(
   steps: Span,
   context: Context,
 ): Undecidable[] {
-  const { evaluation, nowMs } = context;
+  const { evaluation, nowMs, seriesExpiryMs = nowMs } = context;
   const reads = readsOf(plan, rule, evaluation);
   if (reads.length === 0) return [];
   const found: Undecidable[] = [];
   const expiredAt = (step: number): string | undefined =>
-    expiredInput(plan, [rule], { fromMs: steps[0] + step * plan.intervalMs, nowMs }, context);
+    expiredInput(
+      plan,
+      [rule],
+      { fromMs: steps[0] + step * plan.intervalMs, nowMs, seriesExpiryMs },
+      context,
+    );
   const reason = expiredAt(0);
   if (reason !== undefined) {
     let [expired, kept] = [0, stepCount(plan, steps)];

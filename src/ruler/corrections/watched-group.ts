@@ -5,7 +5,7 @@ import type { BucketIndex } from "../../blocks/bucket-index.ts";
 import type { BucketIndexes } from "../../blocks/bucket-indexes.ts";
 import { pacer } from "../eval/pace.ts";
 import { Claim, groupBytes } from "../memory.ts";
-import { evaluationTimeMs, type GroupPlan, tenantsReadBy } from "../plan.ts";
+import { evaluationTimeMs, type GroupPlan } from "../plan.ts";
 import { nameIdOf } from "../store/source.ts";
 import type { Cursor } from "../store/state-format.ts";
 import type { StateStore } from "../store/state-store.ts";
@@ -225,6 +225,7 @@ export class WatchedGroup {
     if (!this.#isLoaded || signal.aborted) return;
     const { plan } = ledger.current;
     this.#doneMs = doneMs(plan.stored.tenant, plan.stored.id) ?? this.#doneMs;
+    ledger.settle(this.#doneMs, clock.nowMs());
     const hasRoom = (): boolean => {
       const others = ledger.versions.filter((one) => one !== ledger.current);
       const bytes = others.reduce((sum, one) => sum + groupBytes(one.plan.stored.group), 0);
@@ -247,9 +248,7 @@ export class WatchedGroup {
     await poll.pace();
     const { tenant: own } = ledger.current.plan.stored;
     let [askedMs, indexedMs, followsRules] = [Infinity, Infinity, false];
-    for (const tenant of new Set(ledger.versions.flatMap(({ plan }) => tenantsReadBy(plan))).add(
-      own,
-    )) {
+    for (const tenant of ledger.tenantsRead.add(own)) {
       const [arrived, index] = await Promise.all([
         poll.arrived(tenant, checkedMs),
         poll.index(tenant),

@@ -95,6 +95,9 @@ const corrections = z.object({
   checkedMs: z.number(),
   blocksMs: z.number(),
   firstMs: z.number(),
+  settledMs: z.number().optional(),
+  /** These are the tenants that the group reads, if it is federated. */
+  sources: z.array(z.string()).optional(),
   /** The group was removed at this time. */
   removedMs: z.number().optional(),
   blind: z.tuple([z.number(), z.number()]).readonly().optional(),

@@ -42,10 +42,10 @@ export interface StoredAlerts {
 
 const ROOT = "__mimir_cluster/muninn-ruler/";
 const ALERTS = `${ROOT}alerts/`;
-const PROGRESS = `${ROOT}progress/`;
+export const PROGRESS: string = `${ROOT}progress/`;
 export const TEXTS: string = `${ROOT}texts/`;
 /** Of a ruler's cursors: about 100,000 groups. */
-const PROGRESS_BYTES_MAX = 64 << 20;
+export const PROGRESS_BYTES_MAX: number = 64 << 20;
 /** Alerts up to this size are read without asking for their size first. */
 const SMALL_OBJECT_BYTES = 256 * 1024;
 /** The memory for each byte of stored alerts, while they are read. */
@@ -66,7 +66,7 @@ const STALLED_FLUSH_MS = 5 * 60_000;
 const ORPHAN_AGE_MS = 14 * 86_400_000;
 const LOG_PERIOD_MS = 60_000;
 /** A removed group's ledger stays under its ID and this suffix, for a group that continues its rules. */
-const REMOVED = "-removed";
+export const REMOVED = "-removed";
 const REMOVED_MAX = 20_000;
 /** After a start, old ledgers stay this long, since their groups may have been renamed during the downtime. */
 const STARTING_MS = 10 * 60_000;

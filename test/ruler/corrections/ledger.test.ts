@@ -7,8 +7,11 @@ import { Ledger, TEXT_KEPT_MS } from "../../../src/ruler/corrections/ledger.ts";
 import { markTouched } from "../../../src/ruler/corrections/mark-touched.ts";
 import { RuleTexts, textId } from "../../../src/ruler/corrections/rule-texts.ts";
 import { planGroup } from "../../../src/ruler/plan.ts";
+import { RetentionHolds } from "../../../src/ruler/store/retention-hold.ts";
 import { storedGroup } from "../../../src/ruler/store/source.ts";
 import { decodeProgress, encodeProgress } from "../../../src/ruler/store/state-format.ts";
+import { PROGRESS } from "../../../src/ruler/store/state-store.ts";
+import { SimClock } from "../../sim/sim-clock.ts";
 import { MemoryBucket } from "../../testkit/memory-bucket.ts";
 import { groupOf, START_MS, secondOf } from "../fixture.ts";
 
@@ -90,6 +93,39 @@ test("a new owner has the dirty steps of the last, also if the group was edited 
       [["rate(up[25s])", [[at(100), at(120)]]]],
     );
   }
+});
+
+test("a step that stays dirty holds series retention for less than a day, also of source tenants", async () => {
+  const own = planOf("up");
+  const group = { ...own.stored.group, sourceTenants: ["t", "u"] };
+  const ledger = new Ledger(
+    { ...own, stored: { ...own.stored, group } },
+    at(0),
+    undefined,
+    evaluation,
+  );
+  const bucket = new MemoryBucket();
+  const cursor = { timeMs: at(0), limit: 0, offsetMs: 0 };
+  /** Returns the seconds up to which the compactor and the ruler take series for expired. */
+  const limitsAt = async (second: number, isRunning = true) => {
+    if (isRunning) {
+      ledger.checkedMs = ledger.blocksMs = at(second);
+      ledger.settle(at(second), at(second));
+      const progress = new Map([
+        [own.stored.id, { ...cursor, corrections: ledger.stored(at(second)) }],
+      ]);
+      await bucket.put(`${PROGRESS}a.json`, encodeProgress(progress));
+    }
+    const holds = new RetentionHolds(bucket, new SimClock(at(second)));
+    const hold = await holds.of("u", new AbortController().signal);
+    return [hold?.timeMs ?? at(second), ledger.seriesExpiryMs(at(second))].map(secondOf);
+  };
+  assert.deepEqual(await limitsAt(0), [0, 0]);
+  assert.deepEqual(await limitsAt(1000), [400, 1000]);
+  arrive(ledger, 100, 1100);
+  assert.deepEqual(await limitsAt(70_000), [400, 1000]);
+  assert.deepEqual(await limitsAt(85_000), [85_000, 85_000]);
+  assert.deepEqual(await limitsAt(175_000, false), [175_000, 175_000]);
 });
 
 test("ledgers and texts are read and written as in the fixtures", async () => {

@@ -55,7 +55,46 @@ test("no revision is written while a member of release 0.5.0 is alive, and the s
     assert.deepEqual(await site.values("r", 15, 85), new Set(["2"]));
   }));
 
-test("dropping the raw series changes no recorded value [slow]", () =>
+test("raw series stay until a slow correction has applied their late samples [slow]", (t) =>
+  Site.run(["-config.file=muninn.yaml"], async (site) => {
+    await site.put([COUNT], { interval: "1m" });
+    await site.send(200, onlyA);
+    await site.push([counter(B, scrapes(0, 200))]);
+    await site.call("POST", "/ingester/flush");
+    await site.stop();
+    await site.clock.advance(5 * 3_600_000);
+    site.yaml = "limits: {compactor_series_retention: [{selector: c, period: 1h}]}";
+    await site.start();
+    const querier = site.app.parts.querier?.querier ?? assert.fail("it has a querier");
+    const vector = querier.vector.bind(querier);
+    const doubt = { samples: [], warnings: ["samples may be missing"], mayLackSamples: true };
+    const mock = t.mock.method(querier, "vector", (...call: Parameters<typeof vector>) =>
+      call[1].range ? Promise.resolve(doubt) : vector(...call),
+    );
+    const isPaused = async () => (await site.metric("muninn_compactor_deletion_paused")) === 1;
+    // At first the ruler has not heard of the samples, and then its correction fails.
+    for (const second of [0, 300]) {
+      await site.until(site.second + second);
+      await site.compact();
+      assert.ok(await isPaused());
+    }
+    assert.deepEqual(await site.values("r", 15, 190), new Set(["1"]));
+    mock.mock.restore();
+    await site.until(site.second + 240);
+    assert.deepEqual(await site.values("r", 15, 190), new Set(["2"]));
+    const recorded = await site.points("r", 15, 300);
+    await site.compact();
+    assert.ok(!(await isPaused()));
+    await site.until(site.second + 400);
+    assert.deepEqual(await site.points("c", 15, 300), {});
+    // These come too late, and alone they would give 1.
+    await site.push([counter({ cluster: "c" }, scrapes(0, 200))]);
+    await site.until(site.second + 130);
+    assert.deepEqual(await site.points("r", 15, 300), recorded);
+    assert.match((await site.rule("r")).warnings?.join() ?? "", /compactor_series_retention for c/);
+  }));
+
+test("a ruler that is stopped holds the raw series for only a day, and dropping them changes no recorded value [slow]", () =>
   Site.run(["-config.file=muninn.yaml"], async (site) => {
     await site.put([COUNT], { interval: "1m" });
     await site.send(200, onlyA);
