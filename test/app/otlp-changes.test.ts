@@ -59,6 +59,35 @@ test("an HA pair that names its replica in the resource counts once [slow]", asy
     assert.deepEqual(await values(`increase(${name}[1h])`), Array(6).fill(300), name);
 });
 
+test("an HA pair whose replicas measure at their own times counts once across a failover [slow]", async (t) => {
+  const { post, wait, values } = await setUp(t);
+  const resources = { bare: {}, named: { "service.instance.id": "i" } };
+  const firstMs = Date.now();
+  wait(MINUTE_MS / 2);
+  // The first replica fails after three minutes, and restarts after six.
+  for (let half = 2; half <= 20; half++) {
+    wait(MINUTE_MS / 2);
+    const replica = half % 2 === 0 ? "a" : "b";
+    if (replica === "a" && half > 6 && half < 14) continue;
+    const startMs = firstMs + (replica === "b" ? 0.5 : half > 6 ? 6 : 0) * MINUTE_MS;
+    const pair = { attributes: attributes({ cluster: "c", __replica__: replica }) };
+    const asInt = (Date.now() - startMs) / 1000;
+    const metrics = [
+      sum(DELTA, { ...at(Date.now() - MINUTE_MS), ...pair, asInt: 60 }),
+      sum(CUMULATIVE, { ...at(startMs), ...pair, asInt }, "total"),
+      { name: "level", gauge: { dataPoints: [{ ...at(startMs), ...pair, asInt: 7 }] } },
+    ];
+    const all = Object.entries(resources).map(([job, own]) =>
+      resourceMetrics({ ...SDK, ...own, "service.name": job }, metrics),
+    );
+    assert.match(await post(...all), /^20/);
+    assert.deepEqual(await values("level"), [7, 7]);
+  }
+  assert.deepEqual(await values("sum_over_time(m[1h])"), [600, 600]);
+  assert.deepEqual(await values("increase(m[1h])"), [600, 600]);
+  assert.deepEqual(await values("increase(total[1h])"), [600, 600]);
+});
+
 test("a process that gains a part of its instance in its first minutes does not count twice [slow]", async (t) => {
   const { post, wait, values } = await setUp(t);
   const pid = { "process.pid": "1" };

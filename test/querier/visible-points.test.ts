@@ -37,6 +37,19 @@ function read(all: readonly Stored[], from: number, to: number, replicaLabels: s
   }));
 }
 
+test("remote read gives the uncovered share of another replica's histogram", () => {
+  const value = () => histogram({ positiveBuckets: [20, 40], sum: 6 });
+  const all = [
+    ...stored("deltas", chain(0, 2, value), { replica: "a" }),
+    ...stored("deltas", chain(30, 4, value), { replica: "b" }),
+  ];
+  const shown = read(all, 0, 600, ["replica"]).flatMap(({ samples }) => samples);
+  assert.deepEqual(
+    shown.map(([, one]) => typeof one === "object" && one !== null && [one.count, one.sum]),
+    [60, 60, 30, 60, 60].map((count) => [count, count / 10]),
+  );
+});
+
 test("remote read gives each delta once, at its end or just before it", () => {
   const points = [1, 2].flatMap((value) => chain(60, 3, () => value));
   const all = ["a", "b"].flatMap((replica) => [

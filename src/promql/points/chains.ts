@@ -25,7 +25,7 @@ export interface Totals {
 }
 
 /** As in Prometheus, a series reaches an edge of the window if it is at most this many intervals away. */
-const REACH_INTERVALS = 1.1;
+export const REACH_INTERVALS = 1.1;
 
 const NONE = -1;
 
@@ -72,7 +72,9 @@ export class Chains {
       const points = isFromStart ? chain : chain.slice(1);
       const head = continued ?? first;
       const intervals = continued === undefined ? chain.length - 1 : chain.length;
-      const intervalMs = (last.endMs - head.endMs) / intervals;
+      // The parts of deltas at a failover say nothing about when the next export is due.
+      const wholeMs = chain.reduce((most, point) => Math.max(most, point.wholeMs ?? 0), 0);
+      const intervalMs = Math.max((last.endMs - head.endMs) / intervals, wholeMs);
       const sampledMs = last.endMs - (isFromStart ? startMs : first.endMs);
       // A single total has no growth of its own that could stand for the time before it.
       const isOpen = continued === undefined ? !isFromStart : old.length === 1;

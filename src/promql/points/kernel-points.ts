@@ -1,6 +1,12 @@
 /** Moves points out of the query kernel and into it. */
 import type { TimeRange } from "../../base/time-range.ts";
-import { countAndSumOf, rowOfRecords, setGauge } from "../../kernel/host/histogram-row.ts";
+import {
+  countAndSumOf,
+  type HistogramRecord,
+  recordAt,
+  rowOfRecords,
+  setGauge,
+} from "../../kernel/host/histogram-row.ts";
 import type { QueryKernel } from "../../kernel/host/query-kernel.ts";
 import { countBefore, splitMarkers, writeMarker } from "../dedup/track.ts";
 import type { EvalContext } from "../engine/eval-context.ts";
@@ -8,6 +14,7 @@ import type { LoadRange, SeriesReader } from "../engine/set-reader.ts";
 import { hasWindows, windowTimes } from "../functions/spans/read-spans.ts";
 import { POINT_BYTES, type Point, sampleAt } from "./point.ts";
 import type { SampleSource } from "./read-points.ts";
+import type { AddGrowth } from "./replica-lanes.ts";
 
 /** What it returns counts towards the query's memory until `release`. */
 export class KernelSamples implements SampleSource {
@@ -58,8 +65,40 @@ export class KernelSamples implements SampleSource {
     return points;
   }
 
+  readonly scaled = (histogram: HistogramRecord, times: number, per: number): HistogramRecord => {
+    const record = this.#calculate("/", this.#calculate("*", histogram, times), per)!;
+    setGauge(record, true);
+    this.#hold(record.length);
+    return record;
+  };
+
+  readonly addGrowth: AddGrowth = (base, from, to, share) => {
+    const value = base.value + (to.value - from.value) * share;
+    if ([base, from, to].every(({ histogram }) => histogram === undefined))
+      return { ...base, value };
+    const growth = this.#calculate("*", this.#calculate("-", to.histogram, from.histogram), share);
+    const histogram = this.#calculate("+", base.histogram, growth);
+    if (histogram !== undefined) setGauge(histogram, false);
+    return histogram && { ...base, value, histogram };
+  };
+
   release(): void {
     this.#hold(-this.#heldBytes);
+  }
+
+  #calculate(
+    op: "+" | "-" | "*" | "/",
+    record: HistogramRecord | undefined,
+    other: HistogramRecord | number | undefined,
+  ): HistogramRecord | undefined {
+    const left = rowOfRecords([record]);
+    if (left === undefined || other === undefined) return undefined;
+    const second =
+      typeof other === "number"
+        ? { first: Float64Array.of(other) }
+        : { right: rowOfRecords([other]) };
+    const operands = { mask: Uint8Array.of(1), left, ...second };
+    return recordAt(this.#context.kernel.histograms.calculate(op, operands).histograms, 0);
   }
 
   #hold(bytes: number): void {

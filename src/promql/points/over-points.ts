@@ -2,7 +2,6 @@
  * Evaluates a selector, or a function of its range, for the series of OTLP points. The points of each lane are loaded into the kernel like
  * the samples of any series, so only the rate of deltas needs arithmetic of its own.
  */
-import { emptyLike } from "../../kernel/host/histogram-row.ts";
 import type { EvalContext } from "../engine/eval-context.ts";
 import { addHistogramNotes } from "../engine/histogram-notes.ts";
 import type { LabelSet } from "../engine/label-table.ts";
@@ -20,8 +19,8 @@ import {
   readAt,
   type StepWindows,
   type Stretch,
-  sampleAt,
   withDistinctEnds,
+  zeroLike,
 } from "./point.ts";
 import type { PointGroup, PointGroups } from "./point-groups.ts";
 import { PointWarnings } from "./point-warnings.ts";
@@ -90,10 +89,10 @@ class PointEvaluation {
     context.needsWhole ||= group.shared.length > 0 && context.plan.options.slice !== undefined;
     context.kernel.prepare(this.#use.grid.count);
     const source = new KernelSamples(context, this.#groups.all, this.#load);
-    const points = readGroup(group, source, this.#load);
+    const points = readGroup(group, source, this.#load, this.#use.rate !== undefined);
     const hasDeltas = this.#stepsOf(points.deltas);
     if (hasDeltas.includes(1)) this.#deltas(group, points, hasDeltas);
-    const taken = this.#writers(group, points, hasDeltas);
+    const taken = this.#writers(group, points, hasDeltas, source);
     source.release();
     // At steps without points, the other series are read as if the group did not exist.
     for (const { series } of group.started) this.#ordinary(series, taken.started);
@@ -134,12 +133,17 @@ class PointEvaluation {
     group: PointGroup,
     all: GroupPoints,
     hasDeltas: Uint8Array,
+    source: KernelSamples,
   ): Record<"started" | "plain", Uint8Array> {
     const { shared, started, plain } = all;
     const isRead = this.#stepsOf(shared);
     if (!isRead.includes(1)) return { started: isRead, plain: isRead };
     const isCounter = this.#load.isCounter === true;
-    const writers = new Writers([...started, ...shared], plain, isCounter);
+    const writers = new Writers(
+      [...started, ...shared],
+      plain,
+      isCounter ? source.addGrowth : undefined,
+    );
     const fixed = this.#namesInSubquery(writers, all);
     if (fixed !== undefined) isRead.fill(1);
     const runs = writers.runs({
@@ -211,8 +215,4 @@ class PointEvaluation {
       () => this.#use.evaluate(part, firstStep, emit),
     );
   }
-}
-
-function zeroLike({ histogram }: Point, timeMs: number): Point {
-  return sampleAt(timeMs, 0, histogram && emptyLike(histogram));
 }

@@ -1,5 +1,6 @@
 /** An OTLP point with its true times (docs/internals/decisions/0054-reading-otlp-points.md). */
 import { lowerBound } from "../../base/arrays.ts";
+import { emptyLike } from "../../kernel/host/histogram-row.ts";
 
 export interface Point {
   readonly endMs: number;
@@ -14,6 +15,12 @@ export interface Point {
   readonly isFromZero: boolean;
   /** A part of a downsampled window stands for this many samples. */
   readonly samples: number;
+  /** A part of a delta has the length of the whole here. */
+  readonly wholeMs?: number;
+  /** A delta's last part has the time here by which the other replica's next delta would have replaced it. */
+  readonly dueMs?: number | undefined;
+  /** A shared point with a start has a bit for each HA replica that sent it, if there are several. The lowest bit is preferred. */
+  readonly replicas?: bigint;
 }
 
 /** This is an estimate for a point's objects and its places in lists. */
@@ -42,6 +49,11 @@ export function sampleAt(endMs: number, value: number, histogram?: Uint8Array): 
     isFromZero: false,
     samples: 1,
   };
+}
+
+/** The point must be a query's. */
+export function zeroLike({ histogram }: Point, timeMs: number): Point {
+  return sampleAt(timeMs, 0, histogram && emptyLike(histogram));
 }
 
 /** The order does not depend on where points were stored, and so not on the order of their arrival. */

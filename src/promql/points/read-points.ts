@@ -1,18 +1,25 @@
-/** Makes points of a group's stored samples: with their true times, and from one replica at a time. */
+/** Makes points of a group's stored samples: with their true times, and with those that several replicas have only once. */
 import type { TimeRange } from "../../base/time-range.ts";
 import { OTLP_PART } from "../../model/hidden-labels.ts";
 import { SHIFT_MS_MAX, unpackTimes } from "../../model/point-times.ts";
-import { dedupMarginMs } from "../dedup/margin.ts";
 import { comparePoints, endingIn, type Point } from "./point.ts";
 import type { PointGroup, StoredPoints } from "./point-groups.ts";
+import {
+  BEFORE_MS,
+  coveringOnce,
+  NEAR_MS,
+  type OwnPoints,
+  type ScaleHistogram,
+} from "./replica-deltas.ts";
 
-/** Each method returns samples by ascending time, at least those in the range. */
+/** Each method that reads returns samples by ascending time, at least those in the range. */
 export interface SampleSource {
   /** `member` is a series of the set. */
   values(member: number, range: TimeRange, isDelta: boolean): readonly Point[];
   starts(member: number, range: TimeRange): { times: Float64Array; values: Float64Array };
   /** `series` is one of the reader, whose replicas are merged. */
   ordinary(series: number, range: TimeRange): readonly Point[];
+  readonly scaled: ScaleHistogram;
 }
 
 /** Each list is sorted. */
@@ -24,10 +31,14 @@ export interface GroupPoints {
   readonly plain: readonly Point[];
 }
 
-const NEAR_MS = dedupMarginMs({ resolutionMaxMs: 0 });
-
-export function readGroup(group: PointGroup, source: SampleSource, range: TimeRange): GroupPoints {
-  const shared = readReplicas(group.shared, source, range);
+export function readGroup(
+  group: PointGroup,
+  source: SampleSource,
+  range: TimeRange,
+  isForRate = false,
+): GroupPoints {
+  const deltas = readReplicas(group.deltas, source, range);
+  const shared = within(readReplicas(group.shared, source, range), range);
   const ordinary = (series: number): Point[] => within(source.ordinary(series, range), range);
   // An export that was retried across the upgrade is stored in both forms.
   const known = new Set(group.started.length === 0 ? [] : shared.map(timesKey));
@@ -35,11 +46,18 @@ export function readGroup(group: PointGroup, source: SampleSource, range: TimeRa
     .flatMap(({ series, startMs }) => ordinary(series).map((point) => ({ ...point, startMs })))
     .filter((point) => !known.has(timesKey(point)));
   return {
-    deltas: readReplicas(group.deltas, source, range),
+    deltas: within(isForRate || group.deltas.length < 2 ? deltas : whenDue(deltas), range),
     shared,
     started: started.sort(comparePoints),
     plain: group.plain === undefined ? [] : ordinary(group.plain),
   };
+}
+
+/** While both replicas work, the second is ahead for a part of each interval. What it adds then is no sample of its own. */
+function whenDue(deltas: readonly Point[]): Point[] {
+  return deltas
+    .map((point) => (point.dueMs === undefined ? point : { ...point, endMs: point.dueMs }))
+    .sort(comparePoints);
 }
 
 function within(points: readonly Point[], { minTimeMs, maxTimeMs }: TimeRange): Point[] {
@@ -56,19 +74,19 @@ function readReplicas(
   source: SampleSource,
   range: TimeRange,
 ): Point[] {
-  const marginMs = replicas.length > 1 ? NEAR_MS : 0;
+  const hasSeveral = replicas.length > 1;
   const stored = {
-    minTimeMs: range.minTimeMs - marginMs - SHIFT_MS_MAX,
-    maxTimeMs: range.maxTimeMs + marginMs,
+    minTimeMs: range.minTimeMs - (hasSeveral ? BEFORE_MS : 0) - SHIFT_MS_MAX,
+    maxTimeMs: range.maxTimeMs + (hasSeveral ? NEAR_MS : 0),
   };
   let taken: Point[] = [];
-  for (const replica of replicas) {
+  for (const [i, replica] of replicas.entries()) {
     const points = readStored(replica, source, stored);
-    // A hole in the first replica is filled soon enough that an instant selector always finds a value.
-    const nearMs = replica.part === OTLP_PART.deltaStarts ? NEAR_MS : NEAR_MS / 2;
-    taken = taken.length === 0 ? points : withHolesFilled(taken, points, nearMs);
+    if (!hasSeveral) taken = points;
+    else if (replica.part === OTLP_PART.deltaStarts) taken = withDeltas(taken, points, source);
+    else taken = withShared(taken, points, 1n << BigInt(i));
   }
-  return within(taken, range);
+  return taken;
 }
 
 export function readStored(stored: StoredPoints, source: SampleSource, range: TimeRange): Point[] {
@@ -88,20 +106,60 @@ export function readStored(stored: StoredPoints, source: SampleSource, range: Ti
   return points.sort(comparePoints);
 }
 
-/**
- * Replicas either relay the same points or measure the same thing at other times. So a point of `next` is left out if `taken` has it too,
- * or has a point of its own that covers some of the same time.
- */
-function withHolesFilled(taken: readonly Point[], next: readonly Point[], nearMs: number): Point[] {
+/** Replicas either relay the same points or measure the same thing at their own times. This finds the points that only one of them has. */
+function ownPoints(first: readonly Point[], second: readonly Point[]): OwnPoints {
   // Of several points with the same times, the value says which one a replica lacks.
-  const [mine, theirs] = [without(taken, next, valueKey), without(next, taken, valueKey)];
-  const own = without(mine, theirs, timesKey);
-  const added = without(theirs, mine, timesKey).filter(({ startMs = -Infinity, endMs }) => {
-    const { from, to } = endingIn(own, Math.max(startMs, endMs - nearMs), endMs + nearMs / 2);
-    for (let i = from; i < to; i++) if ((own[i]!.startMs ?? -Infinity) < endMs) return false;
-    return true;
+  const [mine, theirs] = [without(first, second, valueKey), without(second, first, valueKey)];
+  return { first: without(mine, theirs, timesKey), second: without(theirs, mine, timesKey) };
+}
+
+function withDeltas(taken: Point[], next: Point[], source: SampleSource): Point[] {
+  if (taken.length === 0) return next;
+  const { first, second } = ownPoints(taken, next);
+  const spans = new Set([...withKnownTime(taken), ...withKnownTime(next)]);
+  const hasSpan = (point: Point): boolean => spans.has(point);
+  const isOwn = new Set(first);
+  const common = taken.filter((point) => !isOwn.has(point));
+  const own = { first: first.filter(hasSpan), second: second.filter(hasSpan) };
+  return [
+    ...common,
+    ...coveringOnce(own, common, source.scaled),
+    ...first.filter((point) => !hasSpan(point)),
+    ...second.filter((point) => !hasSpan(point) && isAlone(point, first, NEAR_MS)),
+  ].sort(comparePoints);
+}
+
+/** Some senders give no start, or the same one each time. */
+function withKnownTime(deltas: readonly Point[]): Point[] {
+  const endsByStart = new Map<number, number[]>();
+  return deltas.filter(({ startMs, endMs, isStale }) => {
+    if (startMs === undefined || startMs >= endMs || isStale) return false;
+    const ends = endsByStart.getOrInsertComputed(startMs, () => []);
+    if (ends.at(-1) !== endMs) ends.push(endMs);
+    return !(endMs - ends.at(-2)! <= NEAR_MS);
   });
-  return [...taken, ...added].sort(comparePoints);
+}
+
+/** The points with a start all stay, because only their writers say which stand for each other (writers.ts). */
+function withShared(taken: readonly Point[], next: readonly Point[], replica: bigint): Point[] {
+  const { first, second } = ownPoints(taken, next);
+  const isOwn = new Set(first);
+  const marked = (point: Point): Point =>
+    point.startMs === undefined ? point : { ...point, replicas: (point.replicas ?? 0n) | replica };
+  // A hole in the first replica is filled soon enough that an instant selector always finds a value.
+  const added = second.filter(
+    (point) => point.startMs !== undefined || isAlone(point, first, NEAR_MS / 2),
+  );
+  return [
+    ...taken.map((point) => (isOwn.has(point) ? point : marked(point))),
+    ...added.map(marked),
+  ].sort(comparePoints);
+}
+
+/** A point that does not say which time it covers counts only if the other replica has none of its own nearby. */
+function isAlone({ endMs }: Point, others: readonly Point[], nearMs: number): boolean {
+  const { from, to } = endingIn(others, endMs - nearMs, endMs + nearMs / 2);
+  return from === to;
 }
 
 function valueKey(point: Point): string {

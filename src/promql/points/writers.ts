@@ -5,6 +5,7 @@
  *     lane 1    A ──●───●───●   C ──●───●        a restart
  *     lane 2      B ──●───●───●───●───●          B overlaps both
  *
+ * Lanes of different HA replicas stand for each other, and are joined.
  * Each step looks at its own window only, so the result does not depend on how a query is split.
  */
 import type { TimeRange } from "../../base/time-range.ts";
@@ -17,6 +18,7 @@ import {
   type Stretch,
 } from "./point.ts";
 import type { GroupPoints } from "./read-points.ts";
+import { type AddGrowth, firstReplica, fromOneReplica, hasOwnTimes } from "./replica-lanes.ts";
 
 /** The value of `otel_start_time`, which is empty where there is one lane. */
 type LaneName = string;
@@ -49,6 +51,10 @@ interface Writer {
   readonly rank: number;
   readonly firstEndMs: number;
   lastEndMs: number;
+  lastValue: number;
+  readonly firstValue: number;
+  /** It is 0 if no point names its replicas. */
+  replicas: bigint;
   lane?: Writer[];
 }
 
@@ -63,15 +69,19 @@ export interface WindowNames {
 
 export class Writers {
   readonly #isCounter: boolean;
+  readonly #addGrowth: AddGrowth | undefined;
+  readonly #hasOwnTimes: boolean;
   readonly #points: readonly Point[];
   readonly #numbers: Int32Array;
   readonly #ranks = [0, 0];
   /** For each point, this is the last index from which on the points up to it have an overlap, or -1. */
   readonly #overlapFrom: Int32Array;
 
-  /** `plain` has the samples without a hidden label. They continue in the first lane. */
-  constructor(shared: readonly Point[], plain: readonly Point[], isCounter = false) {
-    this.#isCounter = isCounter;
+  /** `plain` has the samples without a hidden label. They continue in the first lane. Functions of counters give `addGrowth`. */
+  constructor(shared: readonly Point[], plain: readonly Point[], addGrowth?: AddGrowth) {
+    this.#isCounter = addGrowth !== undefined;
+    this.#addGrowth = addGrowth;
+    this.#hasOwnTimes = hasOwnTimes(shared);
     const points = [...plain, ...shared].sort(comparePoints);
     const isPlain = new Set(plain);
     const byStart = new Map<number, number[]>();
@@ -104,6 +114,19 @@ export class Writers {
       options.checkStop();
       const points = readAt(this.#points, windows, step);
       const names = options.names ?? this.#namesIn(points, hasDeltas[step] === 1);
+      // The choice between replicas depends on the window's edges, so such a step is a run of its own.
+      if (this.#hasOwnTimes && hasOwnTimes(this.#points.slice(points.from, points.to))) {
+        if (run !== undefined)
+          yield { steps: run.steps, lanes: this.#lanes(run.points, run.names) };
+        run = undefined;
+        const endMs = windows.firstEndMs + step * windows.endStepMs;
+        const window = { beginMs: endMs - windows.rangeMs, endMs };
+        const lanes = new Map<LaneName, readonly Point[]>();
+        for (const [name, lane] of this.#lanes(points, names))
+          lanes.set(name, fromOneReplica(lane, window, this.#addGrowth));
+        yield { steps: { from: step, to: step + 1 }, lanes };
+        continue;
+      }
       // An earlier step must not see the zero of a writer that it does not have.
       const hasNewZero = (from: number): boolean =>
         this.#isCounter && this.#points.slice(from, points.to).some(({ isFromZero }) => isFromZero);
@@ -153,19 +176,35 @@ export class Writers {
     const writers = new Map<number, Writer>();
     const names: Names = new Map();
     for (let i = from; i < to; i++) {
-      const [{ startMs, endMs }, number] = [this.#points[i]!, this.#numbers[i]!];
+      const { startMs, endMs, value, replicas = 0n } = this.#points[i]!;
+      const number = this.#numbers[i]!;
       const known = writers.get(number);
       if (startMs === undefined) names.set(number, undefined);
-      else if (known !== undefined) known.lastEndMs = endMs;
-      else {
+      else if (known !== undefined) {
+        [known.lastEndMs, known.lastValue] = [endMs, value];
+        known.replicas |= replicas;
+      } else {
         const rank = this.#ranks[number]!;
-        writers.set(number, { number, startMs, rank, firstEndMs: endMs, lastEndMs: endMs });
+        writers.set(number, {
+          number,
+          startMs,
+          rank,
+          replicas,
+          firstEndMs: endMs,
+          lastEndMs: endMs,
+          firstValue: value,
+          lastValue: value,
+        });
       }
     }
-    const lanes = lanesOf([...writers.values()]);
-    const laneNames = namesOf(lanes);
-    for (const [i, lane] of lanes.entries())
-      for (const { number } of lane) names.set(number, laneNames[i]);
+    const apart = lanesOf([...writers.values()]);
+    const lanes = this.#hasOwnTimes
+      ? withTwins(apart, this.#isCounter)
+      : apart.map((lane) => [lane]);
+    if (!hasDeltas && lanes.length === 1) return undefined;
+    const laneNames = namesOf(lanes.map(([preferred]) => preferred!));
+    for (const [i, twins] of lanes.entries())
+      for (const { number } of twins.flat()) names.set(number, laneNames[i]);
     const first = laneNames[0] ?? "#0";
     if (names.has(PLAIN) && !hasDeltas) names.set(PLAIN, first);
     // In another writer's lane, a counter's point would be a false reset.
@@ -206,6 +245,47 @@ function lanesOf(writers: Writer[]): Writer[][] {
     if (writer.lane.push(writer) === 1) lanes.push(writer.lane);
   }
   return lanes;
+}
+
+/**
+ * Groups the lanes that stand for each other, each group with its preferred replica first. Two writers are different processes only if one
+ * replica has both at the same time. Otherwise the lanes with the nearest values, or rates of counters, belong together.
+ */
+function withTwins(lanes: Writer[][], isCounter: boolean): Writer[][][] {
+  const groups = lanes.map((lane) => [lane]);
+  if (!hasOwnTimes(lanes.flat())) return groups;
+  const areApart = (one: Writer[], other: Writer[]): boolean =>
+    one.some((a) => other.some((b) => isBeside(a, b)));
+  const sizes = lanes.map((lane) => {
+    const { startMs, firstEndMs, lastEndMs, firstValue, lastValue } = lane.at(-1)!;
+    if (!isCounter) return lastValue;
+    if (firstEndMs === lastEndMs) return lastValue / (lastEndMs - startMs);
+    return (lastValue - firstValue) / (lastEndMs - firstEndMs);
+  });
+  const pairs: { readonly a: number; readonly b: number; readonly distance: number }[] = [];
+  for (let b = 1; b < lanes.length; b++) {
+    for (let a = 0; a < b; a++)
+      if (!areApart(lanes[a]!, lanes[b]!))
+        pairs.push({ a, b, distance: Math.abs(sizes[a]! - sizes[b]!) });
+  }
+  for (const { a, b } of pairs.sort((x, y) => x.distance - y.distance)) {
+    const [one, other] = [groups[a]!, groups[b]!];
+    if (one === other || areApart(one.flat(), other.flat())) continue;
+    const joined = [...one, ...other];
+    for (const [i, group] of groups.entries())
+      if (group === one || group === other) groups[i] = joined;
+  }
+  const replicaOf = (lane: Writer[]): bigint => firstReplica(lane.at(-1)!.replicas);
+  return [...new Set(groups)].map((group) =>
+    group.sort((a, b) => Number(replicaOf(a) - replicaOf(b))),
+  );
+}
+
+function isBeside(a: Writer, b: Writer): boolean {
+  if (((a.replicas || -1n) & (b.replicas || -1n)) === 0n) return false;
+  return (
+    !follows(a.lastEndMs, b.startMs, b.firstEndMs) && !follows(b.lastEndMs, a.startMs, a.firstEndMs)
+  );
 }
 
 /**

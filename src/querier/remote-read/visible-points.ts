@@ -24,7 +24,7 @@ import { withChunks } from "../../storage/reconcile.ts";
 import { withSeries } from "../../storage/series-shard.ts";
 import { histogramAt, rankAt, SampleCodec, type Samples } from "../../tsdb/block/sample-codec.ts";
 import { chunksOf } from "../../tsdb/block/series-chunks.ts";
-import { decodeHistogram } from "../../wire/histogram.ts";
+import { decodeHistogram, encodeHistogram } from "../../wire/histogram.ts";
 import { labelColumns, NEAR_MS, type Part, withMergedReplicas } from "./merged-replicas.ts";
 
 /** Appended to a histogram's message with a hint after it, this overrides the hint in the message. */
@@ -100,6 +100,19 @@ export function sampleSource(
       return { times: times.slice(), values: values.slice() };
     },
     ordinary: (series, range) => pointsOf(codec.decode(chunksOf(merged, series, range)), false),
+    scaled: (message, times, per) => {
+      const { histogram } = decodeHistogram(message);
+      const part = (count: number): number => (count * times) / per;
+      return encodeHistogram({
+        ...histogram,
+        isFloat: true,
+        count: part(histogram.count),
+        sum: part(histogram.sum),
+        zeroCount: part(histogram.zeroCount),
+        positiveBuckets: histogram.positiveBuckets.map(part),
+        negativeBuckets: histogram.negativeBuckets.map(part),
+      });
+    },
   };
 }
 

@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { OTLP_LABEL, OTLP_PART } from "../../../src/model/hidden-labels.ts";
 import { packTimes, SHIFT_MS_MAX } from "../../../src/model/point-times.ts";
+import { dedupMarginMs, withDedupMargin } from "../../../src/promql/dedup/margin.ts";
 import runQuery, { type QueryAnswer } from "../../../src/promql/engine/worker.ts";
 import { type AnySample, mixedChunks, packedChunks } from "../../testkit/encoded-series.ts";
 import { seriesSet } from "../../testkit/series-set.ts";
@@ -92,7 +93,9 @@ export function answerOf(question: Question & Asked, all: readonly Stored[]): Qu
     ...question,
   };
   const encode = question.isPacked === true ? packedChunks : mixedChunks;
-  const sets = planOf(job).selectors.map(({ matchers, minTimeMs, maxTimeMs }) => {
+  const sets = planOf(job).selectors.map((read) => {
+    const marginMs = question.replicaLabels?.length ? dedupMarginMs(read.hints) : 0;
+    const { matchers, minTimeMs, maxTimeMs } = withDedupMargin(read, marginMs);
     const series = all
       .filter(({ labels }) =>
         matchers.every((one) => one.type !== "=" || labels[one.name] === one.value),

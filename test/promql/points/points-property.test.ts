@@ -135,10 +135,16 @@ test("each step of a range query equals the instant query at its time [slow]", a
     fc.constantFrom(...QUERIES),
     fc.constantFrom(15, 50, 170),
     fc.constantFrom(false, false, true),
-    (processes, query, step, isHistogram) => {
+    fc.constantFrom([], ["replica"]),
+    (processes, query, step, isHistogram, replicaLabels) => {
       const all = storedOf(processes, isHistogram);
       const ask = (from: number, to: number, asked: Asked): ReturnType<typeof pointsOf> =>
-        pointsOf(answerOf({ query, startMs: ms(from), endMs: ms(to), stepMs: 0, ...asked }, all));
+        pointsOf(
+          answerOf(
+            { query, startMs: ms(from), endMs: ms(to), stepMs: 0, replicaLabels, ...asked },
+            all,
+          ),
+        );
       const times = Array.from({ length: 20 }, (_, i) => 200 + i * step);
       const whole = ask(200, times.at(-1)!, { stepMs: 1000 * step });
       assert.deepEqual(whole, new Map(times.flatMap((at) => [...ask(at, at, {})])));
