@@ -18,6 +18,7 @@ import type { Rule } from "../rules/types.ts";
 import { WAIT_INTERVALS } from "../stale-series.ts";
 import { nameIdOf } from "../store/source.ts";
 import { type EvaluationContext, type Expected, expectedOf, incomplete } from "./expected.ts";
+import { type OtherValue, otherValues } from "./shared-series.ts";
 import { clipped, type Span, shareSteps, stepsIn, stepUpTo, within } from "./steps.ts";
 import { isSameValue, type StoredSeries, storedSamples, type Value } from "./stored-samples.ts";
 
@@ -103,7 +104,8 @@ export async function compare(subject: Subject, context: CompareContext): Promis
     rivals.push({ rule: other.rule, isEarlier, expected: theirs });
   }
   const failures = new Map([...expected.failures].filter(([timeMs]) => timeMs >= steps[0]));
-  const work = differencesOf(subject, { stored, expected, rivals }, failures, context);
+  const otherValue = await otherValues(subject, steps, { stored, expected }, context);
+  const work = differencesOf(subject, { stored, expected, rivals, otherValue }, failures, context);
   const { differences, unchanged } = await paced(work, context.clock, context.signal);
   const seriesCount = Math.max(expected.series.size, stored.size);
   const hasLeadFailed = leadMs < steps[0] && expected.failures.has(leadMs);
@@ -140,23 +142,39 @@ export async function readStored(
 }
 
 /** All rules agree on their order, so two that record the same series do not overwrite each other. */
-function rivalsOf({ plan, rule, namesakes }: Subject): (PlannedRule & { isEarlier: boolean })[] {
+function rivalsOf({
+  plan,
+  rule,
+  namesakes,
+  inForce,
+  isBackfill,
+}: Subject): (PlannedRule & { isEarlier: boolean })[] {
   const [id, position] = [nameIdOf(plan.stored.id), plan.rules.indexOf(rule)];
   const own = plan.rules.flatMap((other, at) =>
     other.kind === "record" && other.name === rule.name && at !== position
       ? { plan, rule: other, isEarlier: at < position, id }
       : [],
   );
+  // If the rule has moved, its new group did not have it at these steps.
+  const hasMoved =
+    !isBackfill &&
+    inForce[1] < Infinity &&
+    namesakes.every((one) => one.plan.stored.id !== plan.stored.id);
   const others = namesakes
     .map((one) => ({ ...one, id: nameIdOf(one.plan.stored.id) }))
     .filter((one) => one.id !== id && one.rule.kind === "record" && shareSteps(plan, one.plan))
-    .map((one) => ({ ...one, isEarlier: one.id < id }));
+    .map((one) => ({ ...one, isEarlier: !hasMoved && one.id < id }));
   return [...own, ...others].sort((a, b) => Number(a.id > b.id) - Number(a.id < b.id));
 }
 
 function* differencesOf(
   subject: Subject,
-  found: { stored: Map<string, StoredSeries>; expected: Expected; rivals: readonly Rival[] },
+  found: {
+    stored: Map<string, StoredSeries>;
+    expected: Expected;
+    rivals: readonly Rival[];
+    otherValue: OtherValue;
+  },
   failures: Map<number, string>,
   { reserve }: CompareContext,
 ): Work<Pick<Comparison, "differences" | "unchanged">> {
@@ -195,7 +213,12 @@ function* differencesOf(
       if (result === undefined && !(sample === undefined ? wasLive : mayWithdraw)) continue;
       // The rival fills its own gaps.
       if (rival !== undefined && ownValue === undefined && sample === undefined) continue;
-      const { value, refusal } = storable({ labels, value: result ?? "stale" }, plan.limits);
+      const other = result === undefined ? found.otherValue(key, timeMs) : undefined;
+      if (other !== undefined && sample === undefined) continue;
+      const { value, refusal } = storable(
+        { labels, value: result ?? other ?? "stale" },
+        plan.limits,
+      );
       if (refusal !== undefined && result !== undefined) failures.getOrInsert(timeMs, refusal);
       const isSame = sample !== undefined && isSameValue(sample.value, value);
       if (isSame && ownValue !== undefined) unchanged++;

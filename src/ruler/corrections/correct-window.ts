@@ -334,7 +334,14 @@ function otherSteps(
       const hasStep = (plan: GroupPlan): boolean => stepUpTo(plan, timeMs) === timeMs;
       known ??= plansOf(rule.name).concat(ledger.versions.map(({ plan }) => plan));
       // The rule may have moved here from any group, but a sender may well write at a whole second.
-      return known.some(hasStep) || (timeMs % 1000 !== 0 && (all ??= plansOf()).some(hasStep));
+      const isFormer = ledger.otherSteps.some(
+        ([stepMs, everyMs]) => (timeMs - stepMs) % everyMs === 0,
+      );
+      return (
+        isFormer ||
+        known.some(hasStep) ||
+        (timeMs % 1000 !== 0 && (all ??= plansOf()).some(hasStep))
+      );
     });
 }
 

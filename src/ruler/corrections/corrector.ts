@@ -140,8 +140,7 @@ export class Corrector {
   onEdit(before: GroupPlan, plan: GroupPlan, cursorMs: number): void {
     const group = this.#groupOf(plan);
     if (group === undefined) return this.onResume(plan, cursorMs, undefined);
-    group.ledger.onEdit(before, plan, cursorMs);
-    group.save();
+    group.onEdit(before, plan, cursorMs);
     this.#storeTexts(group);
   }
 

@@ -20,6 +20,7 @@ import {
   type Span,
   shareSteps,
   stepCount,
+  stepUpTo,
   within,
   without,
   withSteps,
@@ -28,6 +29,7 @@ import { WindowSize } from "./window.ts";
 
 export const TEXT_KEPT_MS: number = 7 * 86_400_000;
 const VERSIONS_MAX = 32;
+const OTHER_STEPS_MAX = 8;
 const NOTE_KEPT_MS = 86_400_000;
 const NOTE_LENGTH_MAX = 400;
 /** The ruler stops trusting a hold earlier than the compactor ends it, because their clocks may differ. */
@@ -97,6 +99,8 @@ export class Ledger {
   backfills: Version[] = [];
   /** These are versions of removed groups whose rules this one continues. They have steps of their own. */
   inherited: Version[] = [];
+  /** Each has a step and the interval of a group that had one of the rules when this group got it. That group may be gone. */
+  otherSteps: NonNullable<StoredCorrections["otherSteps"]> = [];
   readonly #evaluation: Evaluation;
   /** The keys are rule names. */
   readonly #notes = new Map<string, Note>();
@@ -136,6 +140,16 @@ export class Ledger {
       this.#settledMs = Math.max(settledMs, Math.min(this.checkedMs, this.blocksMs));
   }
 
+  noteOtherSteps(plans: Iterable<GroupPlan>): void {
+    const added = Array.from(plans, (plan) => [stepUpTo(plan, 0), plan.intervalMs] as const);
+    this.#addOtherSteps(added);
+  }
+
+  #addOtherSteps(added: Ledger["otherSteps"]): void {
+    const all = new Map(this.otherSteps.concat(added).map((one) => [one.join(), one]));
+    this.otherSteps = [...all.values()].slice(-OTHER_STEPS_MAX);
+  }
+
   /** Forgets the hold, because a compactor may have ignored it. */
   dropHold(): void {
     this.#settledMs = undefined;
@@ -172,6 +186,7 @@ export class Ledger {
     this.checkedMs = Math.min(this.checkedMs, old.checkedMs);
     this.blocksMs = Math.min(this.blocksMs, old.blocksMs);
     this.firstMs = Math.min(this.firstMs, old.firstMs);
+    this.#addOtherSteps(old.otherSteps);
     const [own = old.blind, other = own] = [this.blind, old.blind];
     this.blind = own && other && [Math.min(own[0], other[0]), Math.max(own[1], other[1])];
   }
@@ -313,6 +328,7 @@ export class Ledger {
   restore(stored: StoredCorrections, texts: ReadonlyMap<string, RuleText>, nowMs: number): void {
     ({ checkedMs: this.checkedMs, blocksMs: this.blocksMs, firstMs: this.firstMs } = stored);
     this.blind = stored.blind;
+    this.#addOtherSteps(stored.otherSteps ?? []);
     // An edit may have added a source tenant, whose series were not held.
     const held = new Set(stored.sources ?? [this.current.plan.stored.tenant]);
     this.#settledMs = this.tenantsRead.isSubsetOf(held) ? stored.settledMs : undefined;
@@ -369,8 +385,9 @@ export class Ledger {
     const notes = this.#notes.size > 0 ? [...this.#notes.values()] : undefined;
     const read = [...this.tenantsRead];
     const sources = read.some((one) => one !== this.current.plan.stored.tenant) ? read : undefined;
+    const otherSteps = this.otherSteps.length > 0 ? this.otherSteps : undefined;
     const hold = { settledMs: this.#settledMs, sources };
-    return { savedMs, checkedMs, blocksMs, firstMs, ...hold, blind, versions, notes };
+    return { savedMs, checkedMs, blocksMs, firstMs, ...hold, otherSteps, blind, versions, notes };
   }
 
   /** Says what the rules API shows of each rule name. Steps after `doneMs` have not been evaluated yet. */

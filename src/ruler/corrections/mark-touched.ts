@@ -1,5 +1,6 @@
 /** Marks the steps that read touched times and may have been evaluated before the samples came. */
 
+import { minOf } from "../../base/arrays.ts";
 import { nameTest } from "../../storage/name-filter.ts";
 import { type CircleOf, readsAhead } from "../circles.ts";
 import { mayRead, maySelect } from "../eval/rule-inputs.ts";
@@ -7,6 +8,7 @@ import { isSameRule } from "../eval/rule-state.ts";
 import type { PlannedRule } from "../inputs.ts";
 import { type GroupPlan, tenantsReadBy } from "../plan.ts";
 import { quoted } from "../rules/subject.ts";
+import type { Rule } from "../rules/types.ts";
 import type { Touch } from "./late-input.ts";
 import type { Item, Ledger } from "./ledger.ts";
 import { type Evaluation, type Read, readsBack, readsOf, timesReading } from "./rule-reads.ts";
@@ -128,7 +130,7 @@ function isUnpunctual({ offsetMs, intervalMs }: GroupPlan, { lateMs }: Touch): b
   return lateMs > offsetMs + Math.max(UNPUNCTUAL_MS, 2 * intervalMs);
 }
 
-function mayBeRevision({ offsetMs }: GroupPlan, { lateMs }: Touch): boolean {
+function mayBeRevision({ offsetMs }: Pick<GroupPlan, "offsetMs">, { lateMs }: Touch): boolean {
   return lateMs > offsetMs + REVISED_MS;
 }
 
@@ -193,5 +195,42 @@ export function markOverwritten(ledger: Ledger, touches: readonly Touch[]): void
     if (touch.kind !== "rule" || touch.names === undefined || !isUnpunctual(plan, touch)) continue;
     for (const { rule } of items)
       if (nameTest(rule.name)(touch.names)) ledger.markName(rule.name, touch.times, false);
+  }
+}
+
+const SHARERS = new WeakMap<PlannedRule, WeakMap<Rule, readonly PlannedRule[]>>();
+
+/** Returns the rules of other groups that may write some of this rule's series. */
+export function sharersOf(
+  { plan, rule }: PlannedRule,
+  { writersOf }: Pick<MarkContext, "writersOf">,
+): readonly PlannedRule[] {
+  const all = writersOf(plan.stored.tenant, rule.name);
+  if (all[0] === undefined) return all;
+  const agrees = (other: Rule): boolean =>
+    rule.labels.every(({ name, value }) =>
+      other.labels.every((one) => one.name !== name || one.value === value),
+    );
+  return SHARERS.getOrInsertComputed(all[0], () => new WeakMap()).getOrInsertComputed(rule, () =>
+    all.filter((one) => one.plan.stored.id !== plan.stored.id && agrees(one.rule)),
+  );
+}
+
+/** Marks the steps that may repeat a revised value of another group (shared-series.ts). */
+export function markShared(ledger: Ledger, touches: readonly Touch[], context: MarkContext): void {
+  for (const item of ledger.items) {
+    const { plan } = item.version;
+    const sharers = sharersOf({ plan, rule: item.rule }, context);
+    if (sharers.length === 0) continue;
+    const offsetMs = minOf(sharers.map((one) => one.plan.offsetMs));
+    const hasName = nameTest(item.rule.name);
+    for (const touch of touches) {
+      if (touch.kind !== "rule" || !mayBeRevision({ offsetMs }, touch) || !hasName(touch.names))
+        continue;
+      for (const { plan: other } of sharers) {
+        const steps = mayBeRevision(other, touch) ? stepsIn(other, touch.times) : undefined;
+        if (steps) ledger.mark(item, [steps[0] + 1, steps[1] + other.intervalMs - 1], false);
+      }
+    }
   }
 }

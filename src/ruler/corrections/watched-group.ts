@@ -20,8 +20,20 @@ import {
   ulidsOf,
 } from "./late-input.ts";
 import { Ledger, TEXT_KEPT_MS, Version } from "./ledger.ts";
-import { type MarkContext, markOverwritten, markTouched } from "./mark-touched.ts";
-import { type ListedText, type RuleText, type RuleTexts, textKey } from "./rule-texts.ts";
+import {
+  type MarkContext,
+  markOverwritten,
+  markShared,
+  markTouched,
+  sharersOf,
+} from "./mark-touched.ts";
+import {
+  type ListedText,
+  type RuleText,
+  type RuleTexts,
+  recordingRules,
+  textKey,
+} from "./rule-texts.ts";
 import type { Span } from "./steps.ts";
 import { lastWrittenMs, type WrittenDependencies } from "./written-steps.ts";
 
@@ -124,7 +136,20 @@ export class WatchedGroup {
     this.#isInherited = storedMs !== undefined;
     this.#isLoaded = !this.#isInherited;
     this.#doneMs = cursorMs - plan.offsetMs;
+    if (storedMs === undefined) this.#noteSharers(plan);
     this.save();
+  }
+
+  onEdit(before: GroupPlan, plan: GroupPlan, cursorMs: number): void {
+    this.ledger.onEdit(before, plan, cursorMs);
+    this.#noteSharers(plan);
+    this.save();
+  }
+
+  /** Once such a group has lost the rule, its samples would pass for a sender's, and their series would be left alone. */
+  #noteSharers(plan: GroupPlan): void {
+    const sharers = recordingRules(plan).flatMap((rule) => sharersOf({ plan, rule }, this.#deps));
+    this.ledger.noteOtherSteps(new Set(sharers.map((one) => one.plan)));
   }
 
   get signal(): AbortSignal {
@@ -275,6 +300,7 @@ export class WatchedGroup {
       if (markTouched(ledger, tenant, touches.concat(blocks), context)) followsRules = true;
       if (tenant === own && this.#deps.clock.monotonicMs() - this.wroteMs > OWN_WRITES_MS)
         markOverwritten(ledger, touches);
+      if (tenant === own) markShared(ledger, touches.concat(blocks), context);
       askedMs = Math.min(askedMs, arrived.askedMs);
       indexedMs = Math.min(indexedMs, index?.updatedAtMs ?? ledger.blocksMs);
     }

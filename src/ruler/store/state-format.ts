@@ -98,6 +98,10 @@ const corrections = z.object({
   settledMs: z.number().optional(),
   /** These are the tenants that the group reads, if it is federated. */
   sources: z.array(z.string()).optional(),
+  otherSteps: z
+    .array(z.tuple([time, z.int().positive()]).readonly())
+    .readonly()
+    .optional(),
   /** The group was removed at this time. */
   removedMs: z.number().optional(),
   blind: z.tuple([z.number(), z.number()]).readonly().optional(),
