@@ -147,6 +147,8 @@ export function correctWindow(
     passed.set(item, steps[0]);
     noteProblem(ledger, item, steps, error, deps);
   };
+  const laterOf: CompareContext["laterOf"] = (of, rule, timeMs) =>
+    deps.circleOf(of)?.rules.get(rule.name) ?? (of === plan ? version.laterAt(rule, timeMs) : []);
   return withMemory(memory, tenant, async (reserveForBlock) => {
     const old = new Map<Item, Corrected>();
     let [seriesCount, longestMs, hasWritten, hasFailed] = [1, 0, false, false];
@@ -161,7 +163,7 @@ export function correctWindow(
             ledger,
             item,
             steps,
-            { ...deps, reserve, failuresMax: FAILURES_MAX },
+            { ...deps, laterOf, reserve, failuresMax: FAILURES_MAX },
             () => (hasWritten = true),
           ),
         );

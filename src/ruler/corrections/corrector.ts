@@ -187,6 +187,7 @@ export class Corrector {
 
   /** It does not wait for a round, because a next owner or an heir may need the text before that. */
   #storeTexts(group: WatchedGroup): void {
+    for (const member of this.#circleOf(group)) member.noteCircle();
     if (this.#unstored.has(group)) return;
     this.#unstored.add(group);
     void this.#stores.run(() => {

@@ -7,7 +7,6 @@ import type { Labels } from "../../model/labels.ts";
 import type { Sample } from "../../promql/engine/result-vector.ts";
 import type { VectorResult } from "../../query/vector-service.ts";
 import { TIED_VALUES } from "../../storage/warnings.ts";
-import type { CircleOf } from "../circles.ts";
 import { labelsKey } from "../eval/label-sets.ts";
 import { ITEMS_PER_STEP, paced } from "../eval/pace.ts";
 import { doubtOf, type RuleIo, reasonOf } from "../eval/rule-io.ts";
@@ -22,8 +21,8 @@ export interface EvaluationContext {
   readonly io: Pick<RuleIo, "query">;
   readonly clock: Clock;
   readonly evaluation: Evaluation;
-  /** A backfill lacks it, and the group's owner corrects its steps afterwards. */
-  readonly circleOf?: CircleOf;
+  /** Returns the rules of later groups in a step's circle. A backfill lacks it, and the group's owner corrects its steps afterwards. */
+  readonly laterOf?: (plan: GroupPlan, rule: Rule, timeMs: number) => readonly Rule[];
   readonly signal: AbortSignal;
   /** It is told of memory before that is used, and may throw. */
   readonly reserve: (bytes: number) => void;
@@ -60,13 +59,14 @@ export async function expectedOf(
   const { io, clock, signal } = context;
   const { intervalMs } = plan;
   const expected: Expected = { series: new Map(), failures: new Map(), warnings: new Set() };
-  const later = context.circleOf?.(plan)?.rules.get(rule.name) ?? [];
-  const hides = later.length > 0 || readsBack(plan, rule, context.evaluation);
+  const isReadingBack = readsBack(plan, rule, context.evaluation);
   const onGuess = (): void => void expected.warnings.add(READS_LATER);
   let [failures, lastError] = [0, ""];
 
   const evaluate = async ([fromMs, toMs]: Span): Promise<void> => {
     const isSingle = fromMs === toMs;
+    const later = context.laterOf?.(plan, rule, fromMs) ?? [];
+    const hides = later.length > 0 || isReadingBack;
     const inHalves = async (): Promise<void> => {
       const middleMs = fromMs + Math.floor(stepCount(plan, [fromMs, toMs]) / 2) * intervalMs;
       await evaluate([fromMs, middleMs - intervalMs]);

@@ -1,6 +1,7 @@
 /** Holds one group's dirty steps, which may differ from what their rule gives, and the texts that were in force at each time. */
 import { maxOf } from "../../base/arrays.ts";
 import { timeText } from "../../base/time-text.ts";
+import type { CircleMember } from "../circles.ts";
 import { mayRead } from "../eval/rule-inputs.ts";
 import { type GroupPlan, tenantsReadBy } from "../plan.ts";
 import type { Rule } from "../rules/types.ts";
@@ -30,6 +31,7 @@ import { WindowSize } from "./window.ts";
 export const TEXT_KEPT_MS: number = 7 * 86_400_000;
 const VERSIONS_MAX = 32;
 const OTHER_STEPS_MAX = 8;
+const LATER_RULES_MAX = 256;
 const NOTE_KEPT_MS = 86_400_000;
 const NOTE_LENGTH_MAX = 400;
 /** The ruler stops trusting a hold earlier than the compactor ends it, because their clocks may differ. */
@@ -58,6 +60,8 @@ export class Version {
   /** The text is kept for a week from this time. */
   endedMs = Infinity;
   isStored = false;
+  /** These rules of later groups were hidden in its circle. Without that order, its old steps would correct each other for ever. */
+  order: StoredCorrections["versions"][number]["order"];
 
   constructor(text: RuleText, span: Span) {
     this.id = textId(text);
@@ -67,6 +71,21 @@ export class Version {
     this.items = recordingRules(text.plan)
       .filter(({ name }) => text.backfilled?.rules.includes(name) ?? true)
       .map((rule) => ({ version: this, rule, dirty: [], sureMs: Infinity, problem: undefined }));
+  }
+
+  /** Notes the current circle, or that there has been none since the sample time `sinceMs`. */
+  noteCircle(member: CircleMember | undefined, sinceMs: number): void {
+    const later = [...(member?.rules ?? [])].flatMap(([reader, rules]) =>
+      rules.map(({ name, labels }) => ({ reader, name, labels })),
+    );
+    if (later.length > 0) this.order = { later: later.slice(0, LATER_RULES_MAX) };
+    else if (this.order !== undefined) this.order = { toMs: sinceMs, ...this.order };
+  }
+
+  laterAt(rule: Rule, timeMs: number): Rule[] {
+    const { later = [], toMs = Infinity } = this.order ?? {};
+    const own = later.filter(({ reader }) => reader === rule.name && timeMs <= toMs);
+    return own.map(({ name, labels }) => ({ ...rule, name, labels }));
   }
 }
 
@@ -348,6 +367,7 @@ export class Ledger {
         continue;
       }
       version.isStored = isStored === true;
+      version.order ??= one.order;
       if (isOwn) own.span = [fromMs, own.span[1]];
       else version.endedMs = endedMs ?? nowMs;
       for (const [at, item] of version.items.entries()) {
@@ -368,13 +388,14 @@ export class Ledger {
   stored(savedMs: number): StoredCorrections {
     const { checkedMs, blocksMs, firstMs, blind } = this;
     const versions = this.versions.map((version) => {
-      const { id, span, endedMs, isStored, items } = version;
+      const { id, span, endedMs, isStored, items, order } = version;
       const dirty = [...items.entries()].filter(([, item]) => item.dirty.length > 0);
       return {
         id,
         fromMs: span[0],
         ...(span[1] < Infinity && { toMs: span[1], endedMs }),
         ...(isStored && { isStored }),
+        ...(order && { order }),
         ...(this.inherited.includes(version) && { isInherited: true }),
         ...(dirty.length > 0 && {
           dirty: Object.fromEntries(dirty.map(([at, item]) => [at, item.dirty])),

@@ -12,7 +12,7 @@ import type { Rule } from "../rules/types.ts";
 import type { Touch } from "./late-input.ts";
 import type { Item, Ledger } from "./ledger.ts";
 import { type Evaluation, type Read, readsBack, readsOf, timesReading } from "./rule-reads.ts";
-import { clipped, type Span, shareSteps, stepsIn } from "./steps.ts";
+import { clipped, type Span, stepsIn } from "./steps.ts";
 
 export interface MarkContext {
   readonly evaluation: Evaluation;
@@ -92,7 +92,7 @@ function markFollowers(
   const mark = (touch: Touch, times: Span | undefined, writer?: PlannedRule): void => {
     const missed = times && missing(plan, read, touch, times);
     if (!missed || stepsIn(plan, missed) === undefined) return;
-    const reason = writer && endlessCircle(ledger, item, read, writer, context);
+    const reason = writer && endlessCircle(item, read, writer, context);
     if (reason === undefined)
       isMarked = ledger.mark(item, missed, touch.names !== undefined) || isMarked;
     else if (readsAhead(read) || mayBeRevision(writer!.plan, touch))
@@ -151,7 +151,6 @@ export function markCircle(ledger: Ledger, writer: Item, times: Span, context: M
 
 /** If the item and the writer would correct each other for ever, returns why. That follows the word "because". */
 function endlessCircle(
-  ledger: Ledger,
   item: Item,
   read: Read,
   writer: PlannedRule,
@@ -160,17 +159,11 @@ function endlessCircle(
   const { plan } = item.version;
   const { id, tenant } = writer.plan.stored;
   if (id === plan.stored.id || writer.rule.kind !== "record") return undefined;
-  const hasLostOrder =
-    item.version !== ledger.current &&
-    read.aheadMs === 0 &&
-    shareSteps(plan, writer.plan) &&
-    context.circleOf(plan)?.rules.has(item.rule.name) !== true;
-  const what =
-    (readsAhead(read) && "reads later results") ||
-    (tenant !== plan.stored.tenant && `reads tenant ${tenant}'s results`) ||
-    (hasLostOrder && "then read simultaneous results");
-  if (!what || !feedsBack(item, writer, context)) return undefined;
-  return `the rule ${what} of ${quoted(writer.rule.name)}, which depend on its own`;
+  // A circle of tenants passes to a higher ID somewhere, and is cut only there.
+  const isCut = readsAhead(read) || tenant > plan.stored.tenant;
+  if (!isCut || !feedsBack(item, writer, context)) return undefined;
+  const whose = readsAhead(read) ? "later" : `tenant ${tenant}'s`;
+  return `the rule reads ${whose} results of ${quoted(writer.rule.name)}, which depend on its own`;
 }
 
 /** Tells whether the writer reads the item's results, through any recording rules. */

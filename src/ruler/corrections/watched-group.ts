@@ -146,6 +146,13 @@ export class WatchedGroup {
     this.save();
   }
 
+  noteCircle(): void {
+    const { current } = this.ledger;
+    const { circleOf, rulesSinceMs } = this.#deps;
+    const { plan } = current;
+    current.noteCircle(circleOf(plan), rulesSinceMs(plan.stored.tenant) - plan.offsetMs);
+  }
+
   /** Once such a group has lost the rule, its samples would pass for a sender's, and their series would be left alone. */
   #noteSharers(plan: GroupPlan): void {
     const sharers = recordingRules(plan).flatMap((rule) => sharersOf({ plan, rule }, this.#deps));
@@ -250,6 +257,7 @@ export class WatchedGroup {
     if (!this.#isLoaded || signal.aborted) return;
     const { plan } = ledger.current;
     this.#doneMs = doneMs(plan.stored.tenant, plan.stored.id) ?? this.#doneMs;
+    this.noteCircle();
     ledger.settle(this.#doneMs, clock.nowMs());
     const hasRoom = (): boolean => {
       const others = ledger.versions.filter((one) => one !== ledger.current);

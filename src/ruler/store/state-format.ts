@@ -116,6 +116,14 @@ const corrections = z.object({
       /** The keys are positions among the version's recording rules. */
       dirty: z.record(z.string(), z.array(span).readonly()).optional(),
       isSure: z.boolean().optional(),
+      order: z
+        .object({
+          later: z.array(
+            z.object({ reader: z.string(), name: z.string(), labels: labels.readonly() }),
+          ),
+          toMs: z.number().optional(),
+        })
+        .optional(),
     }),
   ),
   notes: z

@@ -39,7 +39,7 @@ const CIRCLES = {
 };
 
 for (const [how, [first, second]] of Object.entries(CIRCLES)) {
-  test(`groups that ${how} equal their expressions after late samples`, () =>
+  test(`groups that ${how} equal their expressions after late samples [slow]`, () =>
     Site.run([], async (site) => {
       await site.put([first!]);
       await site.put([second!], { name: "h" });
@@ -59,7 +59,7 @@ test("where the steps of a circle have the same time, the group with the first n
     await site.assertRight(NEXT, 30, 280, "h");
   }));
 
-test("a circle with an offset needs no order, whatever the names of its groups", () =>
+test("a circle with an offset needs no order, whatever the names of its groups [slow]", () =>
   Site.run([], async (site) => {
     const sum = { record: "x", expr: `(y offset 15s or vector(0)) + ${COUNT}` };
     await site.put([NEXT], ALIGNED);
@@ -84,15 +84,47 @@ test("a rule that reads the future of its own reader names the steps and the cau
     );
   }));
 
-test("the corrections of a circle end after an edit has opened it", () =>
-  Site.run([], async (site) => {
-    await site.put([SUM], ALIGNED);
-    await site.put([NEXT], { ...ALIGNED, name: "h" });
-    await site.send(60, onlyA);
-    await site.put([{ ...NEXT, expr: "vector(1)" }], { ...ALIGNED, name: "h" });
-    await site.push([counter(B, scrapes(0, 30))]);
-    await site.send(300, onlyA);
+const OPENINGS: Record<string, (site: Site) => Promise<unknown>> = {
+  "one rule is edited": (site) =>
+    site.put([{ ...NEXT, expr: "vector(1)" }], { ...ALIGNED, name: "h" }),
+  "its rules move into one group": async (site) => {
+    await site.call("DELETE", "/prometheus/config/v1/rules/ns/h");
+    await site.put([SUM, NEXT], ALIGNED);
+  },
+};
+
+for (const [how, open] of Object.entries(OPENINGS)) {
+  test(`the old steps of a circle keep their order after ${how} [slow]`, () =>
+    Site.run([], async (site) => {
+      await site.put([SUM], ALIGNED);
+      await site.put([NEXT], { ...ALIGNED, name: "h" });
+      await site.send(100, onlyA);
+      await open(site);
+      await site.push([counter(B, scrapes(0, 30))]);
+      await site.send(240, onlyA);
+      await site.assertRight({ ...SUM, expr: `y offset 15s + ${COUNT}` }, 30, 75);
+      await site.assertRight(NEXT, 30, 75);
+      const corrected = await site.metric(CORRECTED);
+      await site.send(310, onlyA);
+      assert.equal(await site.metric(CORRECTED), corrected);
+    }));
+}
+
+test("a circle through another tenant ends its corrections, and names the steps and the cause [slow]", () =>
+  Site.run(["-tenant-federation.enabled", "-ruler.tenant-federation.enabled"], async (site) => {
+    const sum = { record: "x", expr: `(sum(y) or vector(0)) + ${COUNT}` };
+    const other = { name: "h", interval: "15s", source_tenants: ["t"], rules: [NEXT] };
+    await site.put([sum], { source_tenants: ["t", "u"] });
+    await site.call("POST", "/prometheus/config/v1/rules/ns", JSON.stringify(other), {
+      "x-scope-orgid": "u",
+    });
+    await site.send(100, onlyA);
+    assert.equal((await site.rule("x")).warnings, undefined);
+    await site.push([counter(B, scrapes(0, 100))]);
+    await site.send(230, onlyA);
     const corrected = await site.metric(CORRECTED);
-    await site.send(370, onlyA);
+    await site.send(300, onlyA);
     assert.equal(await site.metric(CORRECTED), corrected);
+    const { warnings = [] } = await site.rule("x");
+    assert.match(warnings.join(), /^late samples from .* reads tenant u's results of "y"/);
   }));

@@ -18,7 +18,7 @@ async function late(site: Site, labels: Record<string, string>): Promise<void> {
 }
 
 for (const overlap of [0, 30]) {
-  test(`no sample is kept wrongly if a group is split, and overlaps its successors for ${overlap} s`, () =>
+  test(`no sample is kept wrongly if a group is split, and overlaps its successors for ${overlap} s [slow]`, () =>
     Site.run([], async (site) => {
       await site.push([counter(A, scrapes(-30, 0))]);
       await site.put([FEW, RARE], { interval: "5s" });
@@ -37,7 +37,7 @@ for (const overlap of [0, 30]) {
     }));
 }
 
-test("no sample is kept wrongly if a rule moves between aligned groups with different intervals", () =>
+test("no sample is kept wrongly if a rule moves between aligned groups with different intervals [slow]", () =>
   Site.run([], async (site) => {
     await site.put([FEW, OTHER], ALIGNED);
     await site.send(40, onlyA);
@@ -51,7 +51,7 @@ test("no sample is kept wrongly if a rule moves between aligned groups with diff
   }));
 
 for (const [from, to] of ["gh", "hg"]) {
-  test(`a rule that moves from ${from} to the older group ${to} keeps its text for the steps before`, () =>
+  test(`a rule that moves from ${from} to the older group ${to} keeps its text for the steps before [slow]`, () =>
     Site.run([], async (site) => {
       const rule = { record: "r", expr: "count_over_time(c[20s])" };
       await site.put([OTHER], { ...ALIGNED, name: to });
