@@ -137,8 +137,7 @@ test("deltas, starts and revisions open after a rollback, and are exact after th
     for (const [query, expected] of [
       ["level", 7],
       ["totals", 10 * steps],
-      // The series that only the previous release wrote repeat a part of these.
-      ['increase(totals{instance!~".*#.*"}[1h])', 10 * steps],
+      ["increase(totals[1h])", 10 * steps],
       ["increase(deltas[1h])", 10 * steps],
     ] as const) {
       const found = await values(muninn, `sum by (job) (${query})`);
@@ -176,21 +175,9 @@ test("deltas, starts and revisions open after a rollback, and are exact after th
     assert.deepEqual(await values(old, 'sort(totals{__otlp__=""})'), [400, 500, 500, 500, 500]);
     assert.equal((await old.stop()).code, 0);
   }
-  await using muninn = await Muninn.start({ dataDirectory, flags: ["-admin-api.enabled=true"] });
+  await using muninn = await Muninn.start({ dataDirectory });
   await send(muninn, 10);
   await checkExact(muninn);
-
-  // This is the cure in docs/operate/upgrade.md.
-  const increases = async (): Promise<number[]> =>
-    (await values(muninn, "sort(sum by (job) (increase(totals[1h])))")).map(Math.round);
-  assert.notDeepEqual(await increases(), [600, 600, 600, 600]);
-  const selection = new URLSearchParams({
-    "match[]": 'totals{job=~"pod|process",instance=~".*#.*"}',
-    start: String((startMs + 40.5 * STEP_MS) / 1000),
-    end: String((startMs + 50.5 * STEP_MS) / 1000),
-  });
-  const path = `/prometheus/api/v1/admin/tsdb/delete_series?${selection.toString()}`;
-  assert.equal((await muninn.request(path, { method: "POST", tenant: TENANT })).status, 204);
-  assert.deepEqual(await increases(), [600, 600, 600, 600]);
-  await checkExact(muninn);
+  for (const step of [45, 55])
+    assert.deepEqual(await values(muninn, "sum by (job) (totals)", step), Array(4).fill(10 * step));
 });

@@ -7,7 +7,7 @@ import { OtlpHandler } from "../distributor/otlp/handler.ts";
 import { askOwner } from "../distributor/tenant-owner.ts";
 import type { Context } from "../process/context.ts";
 import { hasCapability } from "../replication/capabilities.ts";
-import { newestSamples } from "../replication/newest-samples.ts";
+import { newestSamples, newestSeries } from "../replication/newest-samples.ts";
 import { otlpCalls } from "../rpc/calls/otlp.ts";
 import { routesOf } from "../rpc/http/call.ts";
 import { poolOf } from "../rpc/http/rpc-pool.ts";
@@ -25,7 +25,7 @@ interface Otlp {
 
 export function wireOtlp(
   context: Context,
-  parts: Pick<Parts, "limits" | "cluster" | "rings" | "rpc">,
+  parts: Pick<Parts, "limits" | "cluster" | "rings" | "rpc" | "pendingDeletions">,
   distributor: Distributor,
   options: DistributorOptions,
 ): Otlp {
@@ -51,10 +51,11 @@ export function wireOtlp(
   const handler = new OtlpHandler(options, {
     distributor,
     limits,
-    clock,
+    appender: parts.pendingDeletions.appender,
     noteGarbage,
     pause: () => pause(clock),
     lastSamples: (tenant, batch) => newestSamples(tenant, batch, reads),
+    select: (tenant, request) => newestSeries(tenant, request, reads),
     forward: (request) =>
       askOwner(request.tenant, former, ({ instance: { id, address } }) =>
         pool.clientFor({ instanceId: id, address }).export(request),

@@ -7,8 +7,9 @@ import type { ExtraLabels } from "../kernel/host/extra-labels.ts";
 import type { IntakeFormat } from "../kernel/host/intake-layout.ts";
 import type { HandedRows, RowKeeper } from "../rpc/calls/kept-rows.ts";
 import type { OriginJudge } from "../rpc/calls/origins.ts";
-import { mayGetRoom, type RejectedSamples, type SeriesBatch } from "../rpc/ingester.ts";
+import { mayGetRoom, type RejectedSamples } from "../rpc/ingester.ts";
 import { type Appender, FINAL_REFUSALS } from "../write/appender.ts";
+import type { WriteBatch } from "../write/batch.ts";
 import { countExemplarsAndMetadata, countIntake, countRejected } from "./accounting.ts";
 import { type Admission, Inflight } from "./admission.ts";
 import { type Appended, appendGroup, type GroupDependencies } from "./append-group.ts";
@@ -176,8 +177,8 @@ export class Distributor {
   }
 
   /** The valid series of an uncompressed body, after relabelling. Nothing is stored or counted. The caller has reserved the memory. */
-  async rowsOf(tenant: string, body: Uint8Array, extraLabels?: ExtraLabels): Promise<SeriesBatch> {
-    let rows: SeriesBatch | undefined;
+  async rowsOf(tenant: string, body: Uint8Array, extraLabels?: ExtraLabels): Promise<WriteBatch> {
+    let rows: WriteBatch | undefined;
     const request = {
       tenant,
       body,

@@ -94,7 +94,7 @@ function deletedBy({ sampleOffsets, timestampsMs, pointEndsMs }: WriteBatch): Bi
   return timesMs;
 }
 
-function labelsOfRows(batch: WriteBatch): Labels[] {
+export function labelsOfRows(batch: WriteBatch): Labels[] {
   const rows = allRows(batch);
   const { bytes, offsets } = batch.labelsOf(rows);
   return Array.from(rows, (row) =>

@@ -1,6 +1,6 @@
 import { maxOf } from "../base/arrays.ts";
 import { inSteps, type Work } from "../base/work.ts";
-import type { Label, Labels } from "../model/labels.ts";
+import type { Labels } from "../model/labels.ts";
 import type { SelectorPlan } from "../promql/plan/reads.ts";
 import { type EncodedSeriesSet, leaveOutChunks } from "../storage/encoded-series.ts";
 import { SymbolTexts } from "../storage/symbol-texts.ts";
@@ -30,7 +30,7 @@ export function* hideSamples(
     for (let series = from; series < to; series++) {
       const first = set.chunkOffsets[series] as number;
       const endsMs = chunkMaxTimesMs.subarray(first, set.chunkOffsets[series + 1]);
-      if (maxOf(endsMs) < fromMs || !isHidden(labelsOf(set, series, texts))) continue;
+      if (maxOf(endsMs) < fromMs || !isHidden(texts.labelsOf(series))) continue;
       endsMs.forEach((endMs, at) => {
         endsMs[at] = Math.min(endMs, fromMs - 1);
         if ((set.chunkMinTimesMs[first + at] as number) >= fromMs) later.add(first + at);
@@ -39,14 +39,4 @@ export function* hideSamples(
   });
   const cut = { ...set, chunkMaxTimesMs };
   return later.size === 0 ? cut : leaveOutChunks(cut, later);
-}
-
-function labelsOf(set: EncodedSeriesSet, series: number, texts: SymbolTexts): Labels {
-  const labels: Label[] = [];
-  const end = set.labelOffsets[series + 1] as number;
-  for (let pair = set.labelOffsets[series] as number; pair < end; pair++) {
-    const [name, value] = [set.labels[2 * pair] as number, set.labels[2 * pair + 1] as number];
-    labels.push({ name: texts.text(name), value: texts.text(value) });
-  }
-  return labels;
 }

@@ -29,6 +29,10 @@ export function checkSelectLimits(
   }
 }
 
+export function isOverLimit(error: unknown): boolean {
+  return error instanceof OpError && /^max-.*-per-query$/.test(error.code);
+}
+
 function passes(count: number, limit: number): boolean {
   return limit > 0 && count > limit;
 }

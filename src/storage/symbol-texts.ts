@@ -1,20 +1,34 @@
+import type { Label, Labels } from "../model/labels.ts";
 import type { EncodedSeriesSet } from "./encoded-series.ts";
 
 const utf8 = new TextDecoder("utf-8", { ignoreBOM: true });
 
 /** Reads the symbols of a set, and appends new ones to a copy. */
 export class SymbolTexts {
+  readonly #set: EncodedSeriesSet;
   readonly #bytes: Uint8Array;
   readonly #offsets: Uint32Array;
 
-  constructor({ symbolBytes, symbolOffsets }: EncodedSeriesSet) {
-    this.#bytes = symbolBytes;
-    this.#offsets = symbolOffsets;
+  constructor(set: EncodedSeriesSet) {
+    this.#set = set;
+    this.#bytes = set.symbolBytes;
+    this.#offsets = set.symbolOffsets;
   }
 
   text(symbol: number): string {
     const bytes = this.#bytes.subarray(this.#offsets[symbol], this.#offsets[symbol + 1]);
     return utf8.decode(bytes);
+  }
+
+  labelsOf(series: number): Labels {
+    const set = this.#set;
+    const labels: Label[] = [];
+    const end = set.labelOffsets[series + 1] as number;
+    for (let pair = set.labelOffsets[series] as number; pair < end; pair++) {
+      const [name, value] = [set.labels[2 * pair] as number, set.labels[2 * pair + 1] as number];
+      labels.push({ name: this.text(name), value: this.text(value) });
+    }
+    return labels;
   }
 
   with(texts: readonly string[]): Pick<EncodedSeriesSet, "symbolBytes" | "symbolOffsets"> {

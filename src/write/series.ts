@@ -2,9 +2,9 @@
 import { assert } from "../base/assert.ts";
 import { compareText } from "../base/text-order.ts";
 import { RingKeyHasher, SeriesIdHasher } from "../kernel/host/series-id.ts";
-import { isHiddenLabel } from "../model/hidden-labels.ts";
+import { isHiddenLabel, isStartsPart, OTLP_LABEL } from "../model/hidden-labels.ts";
 import type { Histogram } from "../model/histogram.ts";
-import type { Label, Labels } from "../model/labels.ts";
+import { type Label, type Labels, labelValue } from "../model/labels.ts";
 import type { Limits } from "../model/limits.ts";
 import type { RejectedSamples } from "../rpc/ingester.ts";
 import { encodeHistogram, STALE_BITS } from "../wire/histogram.ts";
@@ -65,8 +65,12 @@ export class SeriesAppender {
     for (let next = 0; next < series.length;) {
       const first = next;
       const rows: Row[] = [];
-      for (let sizeBytes = 0; next < series.length && sizeBytes < BATCH_BYTES_MAX; next++) {
-        const row = this.#rowOf(series[next] as TypedSeries);
+      for (let sizeBytes = 0; next < series.length; next++) {
+        const one = series[next] as TypedSeries;
+        // A start sample stays in the batch of its value, which precedes it.
+        if (sizeBytes >= BATCH_BYTES_MAX && !isStartsPart(labelValue(one.labels, OTLP_LABEL)))
+          break;
+        const row = this.#rowOf(one);
         rows.push(row);
         sizeBytes += ITEM_BYTES + row.identity[4];
         for (const { length } of row.messages) sizeBytes += ITEM_BYTES + length;

@@ -16,6 +16,7 @@ import { OtlpHandler } from "../../src/distributor/otlp/handler.ts";
 import { registerOtlpRoutes } from "../../src/distributor/otlp/routes.ts";
 import type { PushMemoryDependencies } from "../../src/distributor/push-memory.ts";
 import type { Limits } from "../../src/model/limits.ts";
+import { emptySeriesSet } from "../../src/storage/encoded-series.ts";
 import { LocalAppender } from "../../src/write/local-appender.ts";
 import { localWriters } from "../../src/write/local-writers.ts";
 import { newAppenderMetrics } from "../../src/write/metrics.ts";
@@ -49,7 +50,8 @@ export function serveOtlp(
     distributor,
     limits: dependencies.limits,
     pause,
-    clock: dependencies.clock,
+    appender: dependencies.appender,
+    select: async () => emptySeriesSet(),
     lastSamples: () => Promise.reject(new OpError("unavailable", "the fixture reads nothing")),
     forward: async () => undefined,
   });

@@ -1,5 +1,4 @@
 /** Stores an OTLP request that a client or another distributor has sent. */
-import type { Clock } from "../../base/clock.ts";
 import { OpError } from "../../base/errors.ts";
 import type { LimitsSource } from "../../model/limits.ts";
 import type { ExportResult, ForwardedExport } from "../../rpc/calls/otlp.ts";
@@ -9,19 +8,19 @@ import type { Allowance } from "../push-memory.ts";
 import type { PushOutcome } from "../push-outcome.ts";
 import { errorOf } from "../routes.ts";
 import { expectedBytes } from "./decompress.ts";
-import type { FormerSeries } from "./former-series.ts";
-import type { GainedAttributes } from "./gained-attributes.ts";
 import { lossOf } from "./loss.ts";
 import type { NewCounters } from "./new-counters.ts";
 import type { OtlpBody, OtlpOptions, OtlpReceiver, Rules } from "./receiver.ts";
+import type { Renames, RenamesDependencies } from "./renames.ts";
 import type { StoredSamplesDependencies } from "./stored-samples.ts";
 import type { List, Translation } from "./translate.ts";
 
 export interface OtlpDependencies {
   readonly distributor: Distributor;
   readonly limits: LimitsSource;
-  readonly clock: Clock;
   readonly lastSamples: StoredSamplesDependencies["lastSamples"];
+  readonly select: RenamesDependencies["select"];
+  readonly appender: RenamesDependencies["appender"];
   /** Passes the request to a distributor of release 0.5.0. Resolves to undefined if none runs. */
   readonly forward: (request: ForwardedExport) => Promise<ExportResult | undefined>;
   /** Lets the event loop turn. */
@@ -45,8 +44,7 @@ interface Context {
 interface Stages {
   readonly receiver: OtlpReceiver;
   readonly newCounters: NewCounters;
-  readonly formerSeries: FormerSeries;
-  readonly gainedAttributes: GainedAttributes;
+  readonly renames: Renames;
 }
 
 /** Of a decompressed body's size: the allowance that it usually needs. */
@@ -60,22 +58,19 @@ export class OtlpHandler {
   readonly #options: OtlpOptions;
   readonly #deps: OtlpDependencies;
   #stages: Promise<Stages> | undefined;
-  /** Release 0.5.0 may have stored points until then. */
-  #formerMs: number;
 
   constructor(options: OtlpOptions, deps: OtlpDependencies) {
     this.#options = options;
     this.#deps = deps;
-    this.#formerMs = deps.clock.monotonicMs();
   }
 
   /** Throws if nothing is stored. */
   async store(body: OtlpBody, context: Context): Promise<PartialLoss | undefined> {
-    const { distributor, forward, clock } = this.#deps;
+    const { distributor, forward } = this.#deps;
     // Release 0.5.0 would not set the extra labels.
     const forwarded = body.extraLabels === undefined ? await forward(body) : undefined;
     if (forwarded !== undefined) {
-      this.#formerMs = clock.monotonicMs();
+      (await this.#stages)?.renames.forget();
       return forwarded.loss && partialLoss(forwarded.loss);
     }
     const stages = await (this.#stages ??= this.#load());
@@ -90,25 +85,21 @@ export class OtlpHandler {
   }
 
   async #load(): Promise<Stages> {
-    const [{ OtlpReceiver }, { NewCounters }, { FormerSeries }, { GainedAttributes }] =
-      await Promise.all([
-        import("./receiver.ts"),
-        import("./new-counters.ts"),
-        import("./former-series.ts"),
-        import("./gained-attributes.ts"),
-      ]);
-    const { pause, clock } = this.#deps;
+    const [{ OtlpReceiver }, { NewCounters }, { Renames }] = await Promise.all([
+      import("./receiver.ts"),
+      import("./new-counters.ts"),
+      import("./renames.ts"),
+    ]);
     return {
-      receiver: new OtlpReceiver(this.#options, pause),
+      receiver: new OtlpReceiver(this.#options, this.#deps.pause),
       newCounters: new NewCounters(this.#deps),
-      formerSeries: new FormerSeries(this.#deps, () => clock.monotonicMs() - this.#formerMs),
-      gainedAttributes: new GainedAttributes(this.#deps),
+      renames: new Renames(this.#deps),
     };
   }
 
   /** Translates the request again where stored samples decide about its zeros, which is rare. */
   async #translate(
-    { receiver, newCounters, formerSeries, gainedAttributes }: Stages,
+    { receiver, newCounters, renames }: Stages,
     body: OtlpBody,
     allowance: Allowance,
   ): Promise<Translation> {
@@ -126,13 +117,11 @@ export class OtlpHandler {
     const list: List = async (lists) => (await translate({ lists })).listed;
     const first = await translate({});
     const zerosMs = await newCounters.zerosMs(body, first.exports, list);
-    const former = await formerSeries.ends(body, first.exports, list);
-    for (const point of former?.continued ?? []) zerosMs.set(point, 0);
-    for (const point of await gainedAttributes.continued(body, first.exports, list))
-      zerosMs.set(point, 0);
+    const { continued, warnings } = await renames.follow(body, first.exports, list);
+    for (const point of continued) zerosMs.set(point, 0);
     const translation = zerosMs.size === 0 ? first : await translate({ zerosMs });
-    if (!former?.markers.length) return translation;
-    return { ...translation, body: Buffer.concat([translation.body, former.markers]) };
+    if (warnings.length === 0) return translation;
+    return { ...translation, omissions: [...translation.omissions, ...warnings] };
   }
 
   async #store(

@@ -5,11 +5,6 @@ import { compareText } from "../../base/text-order.ts";
 export interface DerivedInstance {
   /** Empty if the resource says nothing about itself. */
   readonly name: string;
-  /** Release 0.5.0 gave the resource this name (former-series.ts). */
-  readonly formerName: () => string;
-  readonly isRenamed: boolean;
-  /** The resource had one of these names if a Collector has only just added some of its attributes (gained-attributes.ts). */
-  readonly earlierNames: () => readonly string[];
   /** No other process sends this resource. */
   readonly namesProcess: boolean;
   readonly isFromSdk: boolean;
@@ -26,20 +21,14 @@ const SURROUNDINGS = /^(k8s\.cluster\.name|deployment\.environment(\.name)?)$/;
 const DESCRIBES =
   /^(k8s\.(?!volume\.)|(cloud|container|deployment|faas|host|os|process|service)\.)/;
 
-/** Each matches attributes that a Collector adds together, once it has looked them up. */
-const GAINED = [
-  /^k8s\.namespace\./,
-  /^k8s\.container\./,
-  /^k8s\.cluster\./,
-  /^k8s\.(?!cluster\.|pod\.name$)/,
-  /^k8s\.(?!cluster\.|pod\.uid$)/,
-  /^k8s\.(?!cluster\.)/,
-  /^k8s\./,
-  /^k8s\.(?!cluster\.)|^container\./,
-  /^container\./,
-  /^deployment\./,
-  /^(cloud|host|os)\./,
-];
+export function isDescriptive(key: string): boolean {
+  return DESCRIBES.test(key);
+}
+
+/** No Collector adds these. */
+export function isSetBySdk(key: string): boolean {
+  return key === "process.pid" || key.startsWith("telemetry.sdk.");
+}
 
 /** Attributes that are `promoted` to labels keep resources apart by themselves. `isReplicaKey` finds those that name an HA replica. */
 export function deriveInstance(
@@ -68,17 +57,8 @@ export function deriveInstance(
   const identifies = (key: string): boolean =>
     !isNamed || SURROUNDINGS.test(key) || (!isFromSdk && !DESCRIBES.test(key));
   const identifying = [...rest].filter(([key]) => identifies(key) && !isReplicaKey(key));
-  const shown = joined(":", place, pid);
-  const name = shown + suffixOf(identifying);
-  const nameWithout = (gained: RegExp): string => {
-    const kept = new Map(attributes.entries().filter(([key]) => !gained.test(key)));
-    return kept.size < attributes.size ? deriveInstance(kept, promoted, isReplicaKey).name : name;
-  };
   return {
-    name,
-    earlierNames: () => [...new Set(GAINED.map(nameWithout))].filter((one) => one !== name),
-    formerName: () => shown + suffixOf([...rest]),
-    isRenamed: identifying.length < rest.size,
+    name: joined(":", place, pid) + suffixOf(identifying),
     namesProcess,
     isFromSdk,
     mayHaveSiblings: rest

@@ -25,7 +25,6 @@ const IDENTIFYING: readonly string[] = [SERVICE_NAMESPACE, SERVICE_NAME, SERVICE
 const SEPARATOR = Buffer.from(";");
 const UTF8 = new TextDecoder();
 const SLASH = Buffer.from("/");
-const FORMER_START_LABEL = Buffer.from("otel_start_time");
 
 export type TranslationLimits = OtlpLimits &
   Pick<Limits, "acceptHaSamples" | "haReplicaLabel" | "queryReplicaLabels">;
@@ -90,22 +89,13 @@ export class LabelTranslator {
   #derived: DerivedInstance | undefined;
   #hasInstanceId = false;
   #hasHiddenName = false;
-  /** It writes the labels of release 0.5.0 (former-series.ts). */
-  readonly #isFormer: boolean;
-  #formerStartMs = 0;
 
-  constructor(
-    reader: ProtoReader,
-    scratch: ProtoWriter,
-    limits: TranslationLimits,
-    isFormer: boolean,
-  ) {
+  constructor(reader: ProtoReader, scratch: ProtoWriter, limits: TranslationLimits) {
     this.#reader = reader;
     this.#scratch = scratch;
     this.#limits = limits;
     this.#rules = nameRules(limits);
-    this.#isFormer = isFormer;
-    this.#replicaLabels = isFormer ? [] : allReplicaLabels(limits);
+    this.#replicaLabels = allReplicaLabels(limits);
   }
 
   setResource(attributes: readonly Attribute[]): void {
@@ -139,8 +129,7 @@ export class LabelTranslator {
     this.#hasInstanceId = (instance?.length ?? 0) > 0;
     const derived = this.#hasInstanceId ? undefined : this.#derivedInstance();
     this.#derived = derived;
-    const derivedName = this.#isFormer ? derived?.formerName() : derived?.name;
-    const instanceName = derivedName === undefined ? instance : Buffer.from(derivedName);
+    const instanceName = derived === undefined ? instance : Buffer.from(derived.name);
     if (instanceName?.length) identity.set("instance", this.encoded("instance", instanceName));
     this.#identity = identity;
     this.#overriding = identity;
@@ -178,16 +167,6 @@ export class LabelTranslator {
     return derived?.isFromSdk === true && (!derived.namesProcess || derived.mayHaveSiblings);
   }
 
-  /** Whether release 0.5.0 gave the resource another `instance`. */
-  get isRenamed(): boolean {
-    return this.#derived?.isRenamed === true;
-  }
-
-  /** Takes the start of the following points' totals, or 0 if they have none. */
-  setFormerStart(startMs: number): void {
-    this.#formerStartMs = this.isShared && !this.namesProcess ? startMs : 0;
-  }
-
   setScope({ name, version, schemaUrl, attributes = [] }: Scope): void {
     if (!this.#limits.otelPromoteScopeMetadata) return;
     const labels = new Map(this.#identity);
@@ -219,7 +198,6 @@ export class LabelTranslator {
   /** All labels of a point but the metric name. */
   writePoint(out: ProtoWriter, attributes: readonly Attribute[]): void {
     writePlanned(out, this.#reader, this.#plan as Plan, attributes);
-    this.#writeStart(out);
   }
 
   /** Whether the point has a label `le` or `quantile`. */
@@ -236,12 +214,6 @@ export class LabelTranslator {
       planOf(attributes, keys, overriding, this.#promotedForPoint),
       attributes,
     );
-    this.#writeStart(out);
-  }
-
-  #writeStart(out: ProtoWriter): void {
-    if (this.#formerStartMs > 0)
-      writeLabel(out, FORMER_START_LABEL, Buffer.from(String(this.#formerStartMs)));
   }
 
   /** The labels of the resource's `target_info` but the metric name. Undefined without attributes, or without job and instance. */

@@ -2,19 +2,19 @@
  * Several SDKs give a new attribute set the start time of their process, which is too old for a zero. Such a series is new if its
  * process exports more series than before and only that many are not stored (docs/internals/decisions/0037-otlp-new-counters.md).
  */
-import { LRUCache } from "lru-cache";
 import { maxOf, minOf } from "../../base/arrays.ts";
 import { shortDigest } from "../../base/short-digest.ts";
+import { sparseLru } from "../../base/sparse-lru.ts";
 import { type Destination, type StoredSamplesDependencies, storedOf } from "./stored-samples.ts";
 import type { List, ResourceExport } from "./translate.ts";
 
 /** About 10 MiB. A process that is forgotten is learnt again from its next export. */
-const PROCESSES_MAX = 100_000;
+export const PROCESSES_MAX = 100_000;
 
 export class NewCounters {
   readonly #deps: StoredSamplesDependencies;
   /** This holds the number of series in each process's largest export. */
-  readonly #seriesCounts = byProcess();
+  readonly #seriesCounts = sparseLru<number>(PROCESSES_MAX);
 
   constructor(deps: StoredSamplesDependencies) {
     this.#deps = deps;
@@ -39,12 +39,12 @@ export class NewCounters {
     const stored = await storedOf(this.#deps, to, probed, fromMs);
     for (const { resource, growth } of grown) {
       const series = byResource.get(resource) ?? [];
-      const unstored = series.filter((one) => stored.has(one) && !stored.get(one)?.last);
+      const unstored = series.filter((one) => stored.has(one) && !stored.get(one));
       // More are missing if the series were renamed, or are another part of a split export.
       if (unstored.length > growth) continue;
       const fresh = unstored.filter(({ isOldCounter }) => isOldCounter);
       const firstMs = minOf(fresh.map(({ timeMs }) => timeMs));
-      const timesMs = series.map((one) => Number(stored.get(one)?.last?.time ?? -Infinity));
+      const timesMs = series.map((one) => Number(stored.get(one)?.time ?? -Infinity));
       const earlierMs = maxOf(timesMs.filter((timeMs) => timeMs < firstMs));
       for (const { point, startMs } of fresh)
         if (startMs < earlierMs) zerosMs.set(point, earlierMs);
@@ -68,11 +68,6 @@ export class NewCounters {
       count = this.#seriesCounts.get(processKey(to, one, one.startsMs[at]));
     return count;
   }
-}
-
-/** Unlike `max`, `maxSize` allocates nothing in advance. */
-export function byProcess(): LRUCache<string, number> {
-  return new LRUCache({ maxSize: PROCESSES_MAX, sizeCalculation: () => 1 });
 }
 
 /** A process is its resource and its earliest start time. */

@@ -8,7 +8,6 @@ import { type ProtoWriter, varintSize } from "../../wire/otlp/proto-writer.ts";
 import type { MetricKind } from "../../wire/otlp/request.ts";
 import { writeExemplar } from "./exemplars.ts";
 import { writeCustomBuckets, writeExponential } from "./histograms.ts";
-import type { DerivedInstance } from "./instance.ts";
 import { CACHE_ENTRIES_MAX, type LabelTranslator } from "./labels.ts";
 import { boundText } from "./names.ts";
 import type { Placement } from "./placement.ts";
@@ -47,8 +46,10 @@ export interface ListedSeries {
   readonly startMs: number;
   readonly timeMs: number;
   readonly isOldCounter: boolean;
-  /** Only a total that counts from zero at its start has this. */
-  readonly derived?: DerivedInstance | undefined;
+  /** A total only grows from its start on. Any other cumulative value counts as a gauge. */
+  readonly kind: "total" | "gauge" | "delta";
+  /** A native histogram has its count here. */
+  readonly value: number;
 }
 
 type Suffix = "" | "_sum" | "_count" | "_bucket";
@@ -57,8 +58,8 @@ type BoundName = "le" | "quantile";
 export class SeriesWriter {
   /** Series written for points, without start samples. Each has one sample. */
   seriesCount = 0;
-  /** If it is set, it gets the labels of each series, as a view that lasts for the call. */
-  onSeries: ((labels: Uint8Array) => void) | undefined;
+  /** If it is set, it gets the value of each series, and its labels as a view that lasts for the call. */
+  onSeries: ((labels: Uint8Array, value: number, isQuantile: boolean) => void) | undefined;
   readonly #reader: ProtoReader;
   readonly #out: ProtoWriter;
   readonly #labels: LabelTranslator;
@@ -120,7 +121,7 @@ export class SeriesWriter {
   #native(family: Family, point: DataPoint, exemplars: readonly Exemplar[]): void {
     const { part, placement } = this.#storage;
     const opened = this.#open(family, point, "");
-    this.#endLabels(opened);
+    this.#endLabels(opened, point.distribution.count);
     const histogram = this.#out.open(4);
     const write = family.kind === "histogram" ? writeCustomBuckets : writeExponential;
     const stored = placement ? { ...point, timeMs: placement.storedMs } : point;
@@ -153,7 +154,7 @@ export class SeriesWriter {
     for (const { quantile, value } of point.distribution.quantiles) {
       const opened = this.#open(family, point, "", "quantile");
       this.#out.raw(this.#boundLabel("quantile", quantile));
-      this.#sample(opened, point, value);
+      this.#sample(opened, point, value, true);
       // A quantile does not begin at zero.
       this.#close(opened, NO_EXEMPLARS, 0);
     }
@@ -190,15 +191,15 @@ export class SeriesWriter {
     return opened;
   }
 
-  #endLabels(opened: number): void {
+  #endLabels(opened: number, value: number, isQuantile = false): void {
     const { part } = this.#storage;
     this.#visibleEnd = this.#out.length;
     if (part !== undefined) this.#out.raw(this.#partLabel(part));
-    this.onSeries?.(this.#out.written.subarray(opened + SERIES_LENGTH_BYTES));
+    this.onSeries?.(this.#out.written.subarray(opened + SERIES_LENGTH_BYTES), value, isQuantile);
   }
 
-  #sample(opened: number, point: DataPoint, value: number): void {
-    this.#endLabels(opened);
+  #sample(opened: number, point: DataPoint, value: number, isQuantile = false): void {
+    this.#endLabels(opened, value, isQuantile);
     writeSample(this.#out, this.#storage.placement?.storedMs ?? point.timeMs, value, point.isStale);
   }
 

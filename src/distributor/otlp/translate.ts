@@ -19,6 +19,7 @@ import {
 import type { ValidTimes } from "../intake-limits.ts";
 import { AllowanceExceeded } from "../push-memory.ts";
 import { explicitProblem, nativeProblem } from "./histograms.ts";
+import type { DerivedInstance } from "./instance.ts";
 import { CACHE_ENTRIES_MAX, LabelTranslator, type TranslationLimits } from "./labels.ts";
 import { metricName, type NameRules, nameRules, unitName } from "./names.ts";
 import { attributesHash, hasStart, type Placement, Placer, placeTotal } from "./placement.ts";
@@ -27,7 +28,7 @@ import { joinedRuns, PointTimes, sampleTimes, type TimeSpan } from "./target-tim
 
 export interface Translation {
   readonly body: Buffer;
-  /** The resources that have a start time, or had other labels in release 0.5.0. */
+  /** The resources that have a start time, or a derived `instance`. */
   readonly exports: readonly ResourceExport[];
   /** It is empty unless the option `lists` is set. */
   readonly listed: readonly ListedSeries[];
@@ -51,9 +52,11 @@ export interface ResourceExport {
   readonly startsMs: readonly number[];
   /** Some counter has a start that is probably that of its process. */
   readonly hasOldCounters: boolean;
-  /** Some counter gets a zero at its start, and other attributes might have given it another `instance`. */
-  readonly hasDerivedZeros: boolean;
-  readonly isRenamed: boolean;
+  /** It is the earliest start of its cumulative sums and distributions, or 0. */
+  readonly totalsStartMs: number;
+  /** It is the time of its last point. */
+  readonly timeMs: number;
+  readonly derived: DerivedInstance | undefined;
 }
 
 export interface Omission {
@@ -64,8 +67,8 @@ export interface Omission {
   readonly isWarning?: true;
 }
 
-/** It stands for the series that `ResourceExport` counts, or for all without hidden labels, as this release or 0.5.0 names them. */
-type Listing = "counted" | "current" | "former";
+/** It stands for the series that `ResourceExport` counts, or also for `target_info`, and deltas without their hidden label. */
+type Listing = "counted" | "current";
 
 export type List = (listing: Listing) => Promise<readonly ListedSeries[]>;
 
@@ -153,7 +156,7 @@ class Translator {
     this.#reader = new ProtoReader(request);
     this.#out = new ProtoWriter(2 * Math.min(request.length, sliceBytes), bytesMax, tooLarge);
     const scratch = new ProtoWriter(512, bytesMax, tooLarge);
-    this.#labels = new LabelTranslator(this.#reader, scratch, limits, options.lists === "former");
+    this.#labels = new LabelTranslator(this.#reader, scratch, limits);
     this.#series = new SeriesWriter(this.#reader, this.#out, this.#labels, limits);
     this.#sliceEnd = sliceBytes;
   }
@@ -242,6 +245,7 @@ class Translator {
       this.#series.write(family, point, { part: OTLP_PART.deltas, placement, zeroMs: 0 });
     } else this.#counted(metric, family, span, point, source);
     this.#points++;
+    this.#export.timeMs = point.timeMs;
     if (this.#isValidTime(point.timeMs)) this.#pointTimes.add(point.timeMs);
   }
 
@@ -275,7 +279,8 @@ class Translator {
     }
     own.seriesCount += series.seriesCount - countBefore;
     own.hasOldCounters ||= ageMs > RECENT_START_MS;
-    own.hasDerivedZeros ||= zeroMs > 0 && Boolean(this.#labels.derived?.name);
+    if (family.kind !== "gauge" && !family.isPlainDelta && hasStart(point))
+      own.totalsStartMs = Math.min(own.totalsStartMs || Infinity, point.startMs);
     const isNewStart = point.startMs > 0 && point.startMs !== own.startsMs.at(-1);
     if (isNewStart && !family.isPlainDelta) own.startsMs.push(point.startMs);
   }
@@ -302,15 +307,14 @@ class Translator {
   #list(family: Family, point: DataPoint, isDelta: boolean, source: Source): void {
     const { lists } = this.#options;
     if (lists === "counted" && isDelta && !family.isPlainDelta) return;
-    if (lists === "former")
-      this.#labels.setFormerStart(isDelta || family.kind === "gauge" ? 0 : point.startMs);
-    const ageMs = this.#counterAgeMs(family, point, source);
-    const isOldCounter = ageMs > RECENT_START_MS;
-    const derived = ageMs >= 0 && !isDelta ? this.#labels.derived : undefined;
+    const isOldCounter = this.#counterAgeMs(family, point, source) > RECENT_START_MS;
     const { startMs, timeMs } = point;
-    this.#series.onSeries = (labels) =>
-      this.#addListed({ labels, point: this.#points, startMs, timeMs, isOldCounter, derived });
-    const isShared = this.#labels.isShared && lists === "counted" && !isDelta;
+    this.#series.onSeries = (labels, value, isQuantile) => {
+      const isTotal = family.isCounter && !isQuantile && !point.isStale;
+      const kind = isDelta ? "delta" : isTotal ? "total" : "gauge";
+      this.#addListed({ labels, point: this.#points, startMs, timeMs, isOldCounter, kind, value });
+    };
+    const isShared = this.#labels.isShared && !isDelta;
     this.#series.write(family, point, { part: isShared ? OTLP_PART.shared : undefined, zeroMs: 0 });
     this.#out.length = 0;
   }
@@ -392,11 +396,11 @@ class Translator {
   }
 
   #noteExport(attributes: readonly Attribute[]): void {
-    const [own, { isRenamed }] = [this.#export, this.#labels];
+    const [own, { derived }] = [this.#export, this.#labels];
     this.#export = newExport();
-    if (own.startsMs.length === 0 && !isRenamed) return;
+    if (own.startsMs.length === 0 && (derived === undefined || own.timeMs === 0)) return;
     const resourceHash = attributesHash(attributes);
-    this.#exports.push({ ...own, resource: this.#resources, resourceHash, isRenamed });
+    this.#exports.push({ ...own, resource: this.#resources, resourceHash, derived });
     this.#objectBytes += EXPORT_BYTES;
     this.#checkObjects();
   }
@@ -410,10 +414,10 @@ class Translator {
     const spans = this.#pointTimes.takeSpans();
     const labels = spans.length === 0 ? undefined : this.#labels.targetInfo();
     if (labels === undefined) return;
-    const { lists } = this.#options;
-    if (lists === "former" || lists === "current") {
+    if (this.#options.lists === "current") {
       const info = { point: -1, startMs: 0, timeMs: spans[0]?.fromMs ?? 0, isOldCounter: false };
-      this.#addListed({ ...info, labels: Buffer.concat([TARGET_INFO_LABEL, labels]) });
+      const named = Buffer.concat([TARGET_INFO_LABEL, labels]);
+      this.#addListed({ ...info, labels: named, kind: "gauge", value: 1 });
     }
     const key = labels.toString("latin1");
     const known = this.#targets.get(key);
@@ -458,9 +462,10 @@ function newExport(): {
   seriesCount: number;
   startsMs: number[];
   hasOldCounters: boolean;
-  hasDerivedZeros: boolean;
+  totalsStartMs: number;
+  timeMs: number;
 } {
-  return { seriesCount: 0, startsMs: [], hasOldCounters: false, hasDerivedZeros: false };
+  return { seriesCount: 0, startsMs: [], hasOldCounters: false, totalsStartMs: 0, timeMs: 0 };
 }
 
 /** It has the point's buckets, with nothing in them. */
