@@ -115,6 +115,9 @@ class PointEvaluation {
     const { selector, rangeMs, grid, rate } = this.#use;
     const labels = this.#groups.labels(group, "");
     this.#warnings.ofDeltas(labels);
+    const { maxTimeMs } = this.#load;
+    if (deltas.some(({ wholeMs, dueMs = -Infinity }) => wholeMs && dueMs <= maxTimeMs))
+      this.#warnings.ofShares(labels);
     if (rate === undefined) {
       const all = plain.length === 0 ? deltas : [...plain, ...deltas].sort(comparePoints);
       const keep = this.#pieces.keeping(0, (step) => isRead[step] === 1);

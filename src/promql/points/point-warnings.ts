@@ -45,6 +45,14 @@ export class PointWarnings {
     }
   }
 
+  /** The points cannot tell a replica's pause from its failure, nor when within a delta something happened. */
+  ofShares(labels: LabelSet): void {
+    const job = quoteGo(this.#context.labels.value(labels, "job"));
+    this.#warn(
+      `the HA replicas of job ${job} measure at their own times, so their deltas are estimated where one fails or pauses: export cumulative totals`,
+    );
+  }
+
   ofOverlap(labels: LabelSet): void {
     if (this.#uses.some(({ isJoined }) => isJoined === true))
       this.ofProcesses(labels, "their series cannot be matched between metrics");

@@ -67,6 +67,21 @@ test("a working pair shows only the first replica's deltas, also while the secon
   ]);
 });
 
+test("a result with a share of a delta names the cause, and that of a working pair does not", () => {
+  const warningsAt = (query: string, at: number, a: Sent[], b: Sent[]) => {
+    const question = { query, startMs: ms(at), endMs: ms(at), stepMs: 0, ...HA };
+    const answer = answerOf(question, pair("deltas", a, b));
+    assert.ok(answer.ok);
+    return answer.warnings.join();
+  };
+  for (const query of ["increase(m[10m])", "sum_over_time(m[10m])"]) {
+    const paused = [...deltas(0, 5), ...deltas(720, 6)];
+    assert.match(warningsAt(query, 800, paused, deltas(30, 17)), /job "shop" measure at their own/);
+    assert.equal(warningsAt(query, 1240, deltas(0, 20), deltas(30, 20)), "");
+    assert.equal(warningsAt(query, 800, paused, deltas(0, 17)), "");
+  }
+});
+
 test("deltas of ten minutes count once", () => {
   assertPair("deltas", deltas(0, 3, 1, 600), deltas(300, 5, 1, 600), [
     ["sum_over_time(m[2h])", 4000, 3300],
