@@ -82,10 +82,13 @@ function candidates(plans: readonly GroupPlan[]): Node[][] {
       .map((one) => compileMatcher(one));
     return [...named.keys()].filter((one) => tests.every((test) => test.matches(one)));
   };
+  // The stored rules outlast a change of limits, so they are not parsed again then.
+  const stored = plans.flatMap(({ stored: { group }, limits }) =>
+    group.rules.map((rule) => ({ rule, limits })),
+  );
+  const texts = Map.groupBy(stored, ({ rule }) => rule.name);
   const namesReadBy = (name: string): string[] =>
-    named
-      .get(name)!
-      .flatMap(({ plan, rule }) => parsedSelectors(rule, plan.limits).flatMap(namesOf));
+    texts.get(name)!.flatMap(({ rule, limits }) => parsedSelectors(rule, limits).flatMap(namesOf));
   return cycles(named.keys(), namesReadBy)
     .map((names) => names.flatMap((name) => named.get(name)!))
     .filter(spansGroups);
