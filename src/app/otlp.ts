@@ -8,8 +8,9 @@ import { askOwner } from "../distributor/tenant-owner.ts";
 import type { Context } from "../process/context.ts";
 import { hasCapability } from "../replication/capabilities.ts";
 import { newestSamples, newestSeries } from "../replication/newest-samples.ts";
-import { otlpCalls } from "../rpc/calls/otlp.ts";
-import { routesOf } from "../rpc/http/call.ts";
+import { takesWrites } from "../ring/ring-view.ts";
+import { type EndedNames, endedNamesCalls, type OtlpOwner, otlpCalls } from "../rpc/calls/otlp.ts";
+import { type Calls, routesOf } from "../rpc/http/call.ts";
 import { poolOf } from "../rpc/http/rpc-pool.ts";
 import type { Parts } from "./parts.ts";
 import { tenantOwners } from "./tenant-owners.ts";
@@ -39,10 +40,13 @@ export function wireOtlp(
     clock,
   };
   // The owner waits for its turn, reads and writes.
-  const calls = otlpCalls(TURN_MS_MAX + 2 * options.remoteTimeoutMs);
+  const calls: Calls<OtlpOwner & EndedNames> = {
+    ...otlpCalls(TURN_MS_MAX + 2 * options.remoteTimeoutMs),
+    ...endedNamesCalls(options.remoteTimeoutMs),
+  };
   const pool = poolOf(calls, "member", rpc.clientOptions, { clock });
   pool.follow(rings.distributor);
-  const { distributors, isDead } = tenantOwners(context, parts);
+  const { ownId, distributors, isDead } = tenantOwners(context, parts);
   // That release would misread start samples, and it needs all of a tenant's deltas in the one distributor that it would choose.
   const former = {
     distributors: () => distributors().filter((one) => !hasCapability(one, "points")),
@@ -56,6 +60,16 @@ export function wireOtlp(
     pause: () => pause(clock),
     lastSamples: (tenant, batch) => newestSamples(tenant, batch, reads),
     select: (tenant, request) => newestSeries(tenant, request, reads),
+    tellEnded: async (tenant, names) => {
+      const told = distributors()
+        .filter((one) => takesWrites(one) && hasCapability(one, "points"))
+        .filter(({ instance: { id } }) => id !== ownId && !isDead(id))
+        .map(({ instance: { id, address } }) =>
+          pool.clientFor({ instanceId: id, address }).ended(tenant, names),
+        );
+      // A member that is down looks up every process after its start.
+      await Promise.allSettled(told);
+    },
     forward: (request) =>
       askOwner(request.tenant, former, ({ instance: { id, address } }) =>
         pool.clientFor({ instanceId: id, address }).export(request),
@@ -68,6 +82,7 @@ export function wireOtlp(
         if (!isRunning) throw new OpError("stopping", "the distributor is not running");
         return await handler.storeForwarded(request, signal);
       },
+      ended: (_, names) => handler.noteEnded(names),
     }),
   );
   return {

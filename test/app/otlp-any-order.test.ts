@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import type { ResourceMetrics } from "@opentelemetry/sdk-metrics";
 import * as fc from "fast-check";
-import { DELTA, encodeOtlp, nanos, resourceMetrics } from "../../e2e/harness/otlp.ts";
+import { CUMULATIVE, DELTA, encodeOtlp, nanos, resourceMetrics } from "../../e2e/harness/otlp.ts";
 import { must } from "../../src/base/assert.ts";
 import { MemoryFileSystem } from "../testkit/memory-file-system.ts";
 import { type AppFixture, during } from "./app-fixture.ts";
@@ -129,4 +129,30 @@ test("150 aligned replicas that export to all members at once count once, also w
   await during(clock, nodeAt(2).app.stop());
   for (let attempt = 0; attempt < 2; attempt++) await send(endMs + MINUTE_MS, 2);
   assert.equal(await total(), 150 * 151);
+});
+
+test("a pod that loses its namespace at one distributor and regains it at another counts once [slow]", async (t) => {
+  const { clock, nodeAt } = await startCluster(t);
+  const headers = { "x-scope-orgid": "t", "content-type": "application/x-protobuf" };
+  const pod = { "service.name": "shop", "telemetry.sdk.name": "sdk", "k8s.pod.name": "p" };
+  const startMs = clock.nowMs() - 10 * MINUTE_MS;
+  const valueOf = async (query: string, timeMs: number): Promise<string> => {
+    const url = "/prometheus/api/v1/query";
+    const request = { url, query: { query, time: String(timeMs / 1000) }, headers };
+    const { data } = (await during(clock, nodeAt(2).server.app.inject(request))).json();
+    return data.result[0].value[1];
+  };
+  for (const [minute, node] of [0, 0, 1, 0, 0].entries()) {
+    const timeMs = startMs + (minute + 1) * MINUTE_MS;
+    const times = { startTimeUnixNano: nanos(startMs), timeUnixNano: nanos(timeMs) };
+    const resource = resourceMetrics({ ...pod, ...(node === 0 && { "k8s.namespace.name": "n" }) }, [
+      sum(CUMULATIVE, { ...times, asInt: 60 * (minute + 1) }),
+      { name: "level", gauge: { dataPoints: [{ ...times, asInt: 7 }] } },
+    ]);
+    const payload = encodeOtlp({ resourceMetrics: [resource] });
+    const request = { method: "POST", url: "/otlp/v1/metrics", payload, headers } as const;
+    assert.equal((await during(clock, nodeAt(node).server.app.inject(request))).statusCode, 200);
+    assert.equal(await valueOf("sum(level)", timeMs), "7", `minute ${minute}`);
+  }
+  assert.equal(await valueOf("round(sum(increase(m[1h])))", startMs + 5 * MINUTE_MS), "300");
 });

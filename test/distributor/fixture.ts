@@ -47,6 +47,7 @@ export function serveOtlp(
 ): void {
   const options = { ...DISTRIBUTOR_DEFAULTS, ...changes };
   const handler = new OtlpHandler(options, {
+    tellEnded: async () => {},
     distributor,
     limits: dependencies.limits,
     pause,

@@ -282,6 +282,7 @@ export const EXAMPLES = {
   MEMBER,
   QUERIES,
   OTLP,
+  ENDED_NAMES: [["ended", ["t", ["abcdefgh"]], undefined]] as Example[],
   FLUSH: [["flush", [["t"]], undefined]] as Example[],
   MARKERS,
   ARRIVALS,

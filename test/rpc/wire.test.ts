@@ -22,7 +22,7 @@ import { FLUSH_CALLS } from "../../src/rpc/calls/flush.ts";
 import { keptRowCalls } from "../../src/rpc/calls/kept-rows.ts";
 import { MARKER_CALLS } from "../../src/rpc/calls/markers.ts";
 import { originCalls } from "../../src/rpc/calls/origins.ts";
-import { otlpCalls } from "../../src/rpc/calls/otlp.ts";
+import { endedNamesCalls, otlpCalls } from "../../src/rpc/calls/otlp.ts";
 import { QUERIES_CALLS } from "../../src/rpc/calls/queries.ts";
 import { REPAIR_CALLS } from "../../src/rpc/calls/repair.ts";
 import { ALL_RULER_CALLS } from "../../src/rpc/calls/ruler.ts";
@@ -108,6 +108,7 @@ const SERVICES: Record<keyof typeof EXAMPLES, Service> = {
   MEMBER: plain<MemberStatus & Senders>({ ...STATUS_CALLS, ...SENDERS_CALLS }),
   QUERIES: plain(QUERIES_CALLS),
   OTLP: plain(otlpCalls(7_000)),
+  ENDED_NAMES: plain(endedNamesCalls(7_000)),
   FLUSH: plain(FLUSH_CALLS),
   MARKERS: plain(MARKER_CALLS),
   ARRIVALS: plain(ARRIVAL_CALLS),

@@ -15,7 +15,7 @@ import type { Renames, RenamesDependencies } from "./renames.ts";
 import type { StoredSamplesDependencies } from "./stored-samples.ts";
 import type { List, Translation } from "./translate.ts";
 
-export interface OtlpDependencies {
+export interface OtlpDependencies extends Pick<RenamesDependencies, "tellEnded"> {
   readonly distributor: Distributor;
   readonly limits: LimitsSource;
   readonly lastSamples: StoredSamplesDependencies["lastSamples"];
@@ -82,6 +82,11 @@ export class OtlpHandler {
     return await memory.run(body.tenant, firstBytes, (allowance) =>
       this.#store(stages, body, context, allowance),
     );
+  }
+
+  /** Another distributor has ended the series of these names. */
+  async noteEnded(names: readonly string[]): Promise<void> {
+    (await this.#stages)?.renames.noteEnded(names);
   }
 
   async #load(): Promise<Stages> {

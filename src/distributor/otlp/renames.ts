@@ -37,12 +37,16 @@ export interface RenamesDependencies extends Pick<StoredSamplesDependencies, "di
   readonly limits: LimitsSource;
   readonly select: Select;
   readonly appender: Appender;
+  /** Calls `noteEnded` in the other distributors. It does not fail if one cannot be reached. */
+  readonly tellEnded: (tenant: string, names: string[]) => Promise<void>;
 }
 
 export interface Renamed {
   /** They are the numbers of the points whose totals may be stored already. */
   readonly continued: number[];
   readonly warnings: Omission[];
+  /** They are the digests of the names whose series were ended. */
+  readonly ended: string[];
 }
 
 interface Sender extends Process {
@@ -81,9 +85,14 @@ export class Renames {
     if (this.#settled.size > 0) this.#settled.clear();
   }
 
+  /** The processes of these names are looked up again at their next export. */
+  noteEnded(names: readonly string[]): void {
+    for (const name of names) this.#endedTurns.set(name, ++this.#turn);
+  }
+
   /** Call it before the exports are stored. It throws if a write fails, but not if a read does. */
   async follow(to: Destination, exports: readonly ResourceExport[], list: List): Promise<Renamed> {
-    const renamed: Renamed = { continued: [], warnings: [] };
+    const renamed: Renamed = { continued: [], warnings: [], ended: [] };
     const due = exports.filter((one) => one.derived && !this.#isSettled(keyOf(to, one)));
     if (due.length === 0) return renamed;
     const all = await this.#sendersOf(to, due, list);
@@ -102,6 +111,7 @@ export class Renames {
         this.#settled.set(sender.key, { name: nameOf(to.tenant, sender, sender), turn });
       });
     }
+    if (renamed.ended.length > 0) await this.#deps.tellEnded(to.tenant, renamed.ended);
     return renamed;
   }
 
@@ -182,7 +192,7 @@ export class Renames {
     to: Destination,
     witnessed: Sender,
     names: readonly OtherName[],
-    { continued, warnings }: Renamed,
+    { continued, warnings, ended: endedNames }: Renamed,
   ): Promise<boolean> {
     if (names.length === 0) return false;
     const [{ tenant }, { listed }] = [to, witnessed];
@@ -217,7 +227,9 @@ export class Renames {
       const streams = sender.streams.concat(hasOtherWriters ? [] : (sender.info ?? []));
       const histories = streams.values().map((one) => historyOf(stored, sender, one, name));
       await this.#handOver.write(tenant, this.#deps.limits.forTenant(tenant), histories);
-      this.#endedTurns.set(nameOf(tenant, sender, name), ++this.#turn);
+      const digest = nameOf(tenant, sender, name);
+      this.noteEnded([digest]);
+      endedNames.push(digest);
     }
     return young.length > 0 || ended.length > 0;
   }

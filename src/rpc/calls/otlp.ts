@@ -1,9 +1,28 @@
-/** While distributors of release 0.5.0 run, one of them stores a tenant's OTLP requests, and the others pass them on with this call. */
+/** Distributors make these calls to each other for OTLP requests. */
 import * as z from "zod";
 import type { Calls } from "../http/call.ts";
-import { jsonResponse } from "../http/codecs.ts";
+import { jsonRequest, jsonResponse, NO_CONTENT } from "../http/codecs.ts";
 import { parsed } from "../http/messages.ts";
 
+/** A distributor tells the others which names it has ended, so that they notice a process that returns to one (decision 0033). */
+export interface EndedNames {
+  ended(tenant: string, names: string[], signal?: AbortSignal): Promise<void>;
+}
+
+export function endedNamesCalls(timeoutMs: number): Calls<EndedNames> {
+  return {
+    ended: {
+      path: "distributor/otlp-ended",
+      operation: "/muninn.Distributor/OtlpEnded",
+      timeoutMs,
+      responseMaxBytes: 2 ** 10,
+      request: jsonRequest(z.array(z.string().max(64))),
+      response: NO_CONTENT,
+    },
+  };
+}
+
+/** While distributors of release 0.5.0 run, one of them stores a tenant's OTLP requests, and the others pass them on. */
 export interface OtlpOwner {
   export(request: ForwardedExport, signal?: AbortSignal): Promise<ExportResult>;
 }
