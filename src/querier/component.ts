@@ -23,7 +23,7 @@ import { permittedSeries } from "./sources/permitted-series.ts";
 export interface QuerierComponentOptions extends Partial<QuerierOptions> {
   /** Worker threads; the default depends on the number of cores. */
   readonly threads?: number;
-  /** Defaults to the PromQL engine. */
+  /** It evaluates all queries, also small ones, in place of the PromQL engine. */
   readonly workerFile?: URL;
 }
 
@@ -70,6 +70,7 @@ export class QuerierComponent {
       queryable: new JoinedParts(new FederatedQueryable({ source, limits, clock }), clock),
       queue: new QueryQueue(this.#options, { gate, clock, metrics: this.#metrics }),
       threads: this.#threads,
+      evaluatesSmall: workerFile === undefined,
       limits: federatedLimits(pairs),
       pairs,
       clock,

@@ -34,7 +34,7 @@ const ROW_OBJECT_BYTES = 400;
 const WORKING_BYTES_PER_STEP = 48;
 
 /** Between two of them a heap grows by little. */
-const STOP_CHECKS_PER_HEAP_CHECK = 256;
+export const STOP_CHECKS_PER_HEAP_CHECK = 256;
 
 /** A row of steps longer than this is refused whatever the limit: 100 million values are 0.8 GB. */
 const STEPS_MAX = 100_000_000;

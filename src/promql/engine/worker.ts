@@ -68,12 +68,21 @@ const TOLD_KINDS = [
 /** One kernel a thread. It is made anew when a query has left it with a large memory. */
 let kernel: QueryKernel | undefined;
 
+type PlannedJob = Omit<QueryJob, keyof QueryOptions | keyof ParseOptions>;
+
 export default function runQuery(job: QueryJob, keptBytesMax = Infinity): QueryAnswer {
+  return runPlanned(job, () => planQuery(parseExpr(job.query, job), job), keptBytesMax);
+}
+
+export function runPlanned(
+  job: PlannedJob,
+  planOf: () => QueryPlan,
+  keptBytesMax: number,
+): QueryAnswer {
   try {
     kernel ??= new QueryKernel();
     const limits = withGrowth(job.limits, kernel);
-    const expr = parseExpr(job.query, job);
-    const plan = planQuery(expr, job);
+    const plan = planOf();
     const { json, vector, warnings, infos, budget } = answered({ ...job, limits }, plan, kernel);
     const decodedSamples = kernel.takeDecodedSamples();
     return {
@@ -107,7 +116,7 @@ function withGrowth(limits: EvaluateLimits, growing: QueryKernel): EvaluateLimit
 }
 
 function answered(
-  { query, sets, isPart, isTyped, given, limits }: QueryJob,
+  { query, sets, isPart, isTyped, given, limits }: PlannedJob,
   plan: QueryPlan,
   queryKernel: QueryKernel,
 ): Pick<QueryResult, "warnings" | "infos" | "budget"> & Pick<QuerySuccess, "json" | "vector"> {
