@@ -1,7 +1,7 @@
 /** Evaluates on the main thread what would take less time than the hand-over to a worker (decision 59). */
 import { OTLP_LABEL } from "../model/hidden-labels.ts";
-import { type QueryAnswer, runPlanned } from "../promql/engine/worker.ts";
 import { STOP_CHECKS_PER_HEAP_CHECK } from "../promql/engine/budget.ts";
+import { type QueryAnswer, runPlanned } from "../promql/engine/worker.ts";
 import { workOf } from "../promql/plan/work.ts";
 import type { PlannedQuery } from "../query/planned-query.ts";
 import { evaluateLimits } from "../query/planning.ts";
@@ -9,7 +9,7 @@ import { CHUNK_ENCODING, type EncodedSeriesSet } from "../storage/encoded-series
 import { hasLabelOf } from "../storage/hidden-parts.ts";
 
 /** These bound what the main thread evaluates in one step, which then takes a few milliseconds at most. */
-export const SMALL = {
+const SMALL = {
   series: 1024,
   operators: 64,
   /** Series × steps, summed over the operators. */
@@ -21,7 +21,7 @@ export const SMALL = {
 } as const;
 
 /** Writing a point as JSON takes as long as this many operators. */
-export const JSON_OPERATORS = 4;
+const JSON_OPERATORS = 4;
 
 const RAW_SAMPLE_BYTES = 16;
 
@@ -68,14 +68,14 @@ export function evaluateSmall(
 ): QueryAnswer | undefined {
   let checksLeft = (4 * SMALL.cells) / plan.grid.count;
   let isOver = false;
-  const end = (): never => {
-    isOver = true;
-    throw NOT_SMALL;
+  const endIf = (isTooLarge: boolean): void => {
+    isOver ||= isTooLarge;
+    if (isOver) throw NOT_SMALL;
   };
   const own = {
     ...evaluateLimits(limits, options),
-    reserve: (bytes: number): void => void (bytes > SMALL.memoryBytes && end()),
-    checkHeap: (): void => void ((checksLeft -= STOP_CHECKS_PER_HEAP_CHECK) < 0 && end()),
+    reserve: (bytes: number): void => endIf(bytes > SMALL.memoryBytes),
+    checkHeap: (): void => endIf((checksLeft -= STOP_CHECKS_PER_HEAP_CHECK) < 0),
   };
   const job = { query: request.query, sets, isTyped, limits: own };
   const answer = runPlanned(job, () => plan, SMALL.memoryBytes);

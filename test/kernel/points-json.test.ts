@@ -2,19 +2,24 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import * as fc from "fast-check";
 import { PointsJson } from "../../src/kernel/host/points-json.ts";
-import { formatSample } from "../../src/promql/engine/result-json.ts";
+import { formatSample, formatTimestamp } from "../../src/promql/engine/result-json.ts";
 
 const points = new PointsJson();
 
-function written(heads: readonly string[], steps: readonly number[], values: readonly number[]) {
-  points.setHeads(heads);
+function written(
+  stepCount: number,
+  steps: readonly number[],
+  values: readonly number[],
+  startMs = 0,
+) {
+  points.setSteps(startMs, 1000, stepCount);
   const pieces = points.write(Uint32Array.from(steps), Float64Array.from(values));
   return Array.from(pieces, (piece) => Buffer.from(piece).toString("latin1")).join("");
 }
 
 /** The plain twin: what JavaScript prints, with Go's exponents. */
 function textOf(value: number): string {
-  return written(["["], [0], [value]).slice(1, -2);
+  return written(1, [0], [value]).slice(4, -2);
 }
 
 /** Any bits: most are numbers with 17 digits and great exponents. */
@@ -47,16 +52,20 @@ test("numbers at the borders of formats and of binary exponents", () => {
 });
 
 test("points stand behind the beginning of their step, in as many pieces as it takes", () => {
-  const heads = Array.from({ length: 10_000 }, (_, step) => `[${step},"`);
-  const steps = heads.map((_, step) => step).filter((step) => step % 3 !== 1);
+  const steps = Array.from({ length: 10_000 }, (_, step) => step).filter((step) => step % 3 !== 1);
   const expected = steps.map((step) => `[${step},"${step / 8}"]`).join(",");
   assert.equal(
     written(
-      heads,
+      10_000,
       steps,
       steps.map((step) => step / 8),
     ),
     expected,
   );
-  assert.equal(written(heads, [], []), "");
+  assert.equal(written(10_000, [], []), "");
+});
+
+test("times have no or three decimals", () => {
+  for (const timeMs of [0, 7, -7, 70, -1000, 1_435_781_430_781, 2 ** 53, 1 - 2 ** 53])
+    assert.equal(written(1, [0], [1], timeMs), `[${formatTimestamp(timeMs)},"1"]`);
 });

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import test from "node:test";
 import { must } from "../../src/base/assert.ts";
-import { FOLDS, finishGroup, newGroup } from "../../src/promql/engine/group.ts";
+import { finishGroup, foldOf, newGroup } from "../../src/promql/engine/group.ts";
 import { GroupList } from "../../src/promql/engine/group-list.ts";
 import { labelOrder } from "../../src/promql/engine/label-order.ts";
 import { LabelTable } from "../../src/promql/engine/label-table.ts";
@@ -51,7 +51,7 @@ test("a list of series gives back what was pushed [slow]", () => {
 test("groups in pages come to what groups of their own do", () => {
   for (const op of ["sum", "avg", "min", "max", "count", "group", "stddev"] as const) {
     for (const steps of [1, 55, 255, 256, 1500]) {
-      const fold = must(FOLDS[op], "it has a fold");
+      const fold = must(foldOf(op), "it has a fold");
       const count = Math.ceil(1100 / steps) + 1;
       const rounds = [0, 1, 2].map((salt) => seriesOf(count, steps, salt));
       const groups = rounds[0]!.map((series) => newGroup(op, steps, series));

@@ -3,8 +3,8 @@ import { test } from "node:test";
 import * as fc from "fast-check";
 import {
   addToGroup,
-  FOLDS,
   finishGroup,
+  foldOf,
   type Group,
   type GroupOp,
   newGroup,
@@ -41,7 +41,7 @@ function gathered(op: GroupOp, rows: readonly Row[]): Group {
   const group = newGroup(op, STEPS, NAMES);
   for (const row of rows) {
     const present = Uint8Array.from(row, (one) => (one === undefined ? 0 : 1));
-    FOLDS[op]?.(
+    foldOf(op)?.(
       group,
       0,
       Float64Array.from(row, (one) => one ?? 0),
@@ -162,7 +162,7 @@ test("long rows are summed bit for bit as short ones", () => {
         { length: steps },
         (_, s) => special[at(s) % special.length]!,
       );
-      FOLDS.sum?.(
+      foldOf("sum")?.(
         group,
         0,
         values,
@@ -195,7 +195,7 @@ test("a sum of long rows has each series at the steps of its life only", () => {
   ] as const;
   for (const [from, to] of lives) {
     const values = Float64Array.from({ length: steps }, (_, s) => s + from);
-    FOLDS.sum?.(group, 0, values, new Uint8Array(steps).fill(1, from, to));
+    foldOf("sum")?.(group, 0, values, new Uint8Array(steps).fill(1, from, to));
     for (let s = from; s < to; s++) wanted[s] = (wanted[s] ?? 0) + s + from;
   }
   assert.deepEqual(finished("sum", group), wanted);

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import runQuery from "../../src/promql/engine/worker.ts";
 import { defaultConfig } from "../../src/config/defaults.ts";
+import runQuery from "../../src/promql/engine/worker.ts";
 import { jobFor } from "../../src/querier/evaluation.ts";
 import { QueryThreads } from "../../src/querier/query-threads.ts";
 import { evaluateSmall, isSmall } from "../../src/querier/small-evaluations.ts";

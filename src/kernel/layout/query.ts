@@ -82,10 +82,6 @@ export const NOTE_RECONCILED_ADD: u32 = 512;
 export const NOTE_RECONCILED_SUBTRACT: u32 = 1024;
 export const NOTE_RECONCILED_TOTAL: u32 = 2048;
 
-/** Steps that `addRow` takes in one call. */
-/** Known to src/kernel/host/row-sums.ts. */
-export const ROW_STEPS: usize = 2048;
-
 // The powers of ten that the host provides for formatting numbers.
 export const POWER_MIN: i32 = -292;
 export const POWER_MAX: i32 = 324;

@@ -15,7 +15,7 @@ import {
   listed,
   notImplemented,
 } from "./eval-context.ts";
-import { FOLDS } from "./group.ts";
+import { foldOf } from "./group.ts";
 import { GroupList } from "./group-list.ts";
 import { grouped, groupKeys, groupLabels } from "./grouping.ts";
 import { IdIndex } from "./hash-index.ts";
@@ -77,7 +77,7 @@ function foldGroups(context: EvalContext, expr: Aggregate, grid: Grid, emit: Emi
 /** Not finished yet. */
 function gatheredGroups(context: EvalContext, expr: Aggregate, grid: Grid): GroupList {
   const { op } = expr;
-  const fold = FOLDS[op];
+  const fold = foldOf(op);
   if (fold === undefined) throw notImplemented(op);
   const keyOf = groupKeys(context.labels, expr);
   const labelsOf = groupLabels(context.labels, expr);

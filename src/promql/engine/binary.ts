@@ -1,6 +1,6 @@
 import { must } from "../../base/assert.ts";
 import type { Grid } from "../plan/grid.ts";
-import { calculateRow, comparison } from "../plan/operators.ts";
+import { calculateRow, filterRow } from "../plan/operators.ts";
 import { type Binary, type Expr, isComparison, isSetOp, isTrim } from "../syntax/ast.ts";
 import { valueType } from "../syntax/signatures.ts";
 import { combineHistograms } from "./binary-histograms.ts";
@@ -79,11 +79,15 @@ function compareWithScalar(
   emit: Emit,
 ): void {
   const { vectorSide, scalars, scalarIsLeft } = sides;
-  const compare = comparison(expr.op);
   const dropping = expr.returnBool ? droppingNames(context, vectorSide, emit) : undefined;
   if (dropping === undefined) context.lifetimes.stream();
-  const holdsAt = (values: Float64Array, s: number): boolean =>
-    scalarIsLeft ? compare(scalars[s]!, values[s]!) : compare(values[s]!, scalars[s]!);
+  const compare = (row: Row): void => {
+    const { values } = row;
+    const left = scalarIsLeft ? scalars : values;
+    const right = scalarIsLeft ? values : scalars;
+    if (expr.returnBool) calculateRow(expr.op, left, right, values);
+    else filterRow(expr.op, left, right, scalarIsLeft, row);
+  };
   const filter: Emit = (operand) => {
     let series = operand;
     if (operand.histograms !== undefined) {
@@ -92,21 +96,14 @@ function compareWithScalar(
       combineHistograms(context, expr, scalarSides(operand, scalars, scalarIsLeft), series);
       if (!series.present.includes(1)) return;
     }
-    const { values, present } = series;
-    for (let s = 0; s < present.length; s++) {
-      if (present[s] === 0) continue;
-      const holds = holdsAt(values, s);
-      if (dropping !== undefined) values[s] = holds ? 1 : 0;
-      else if (!holds) present[s] = 0;
-    }
+    compare(series);
     if (dropping !== undefined) dropping.emit(series);
-    else if (hasValue(present)) emit(series);
+    else if (hasValue(series.present)) emit(series);
   };
   // An alert's condition drops nearly every series.
   const ignores: Emit["ignores"] = (values, present) => {
-    for (let s = 0; s < present.length; s++)
-      if (present[s] === 1 && holdsAt(values, s)) return false;
-    return true;
+    compare({ values, present });
+    return !hasValue(present);
   };
   context.vector(vectorSide, grid, expr.returnBool ? filter : Object.assign(filter, { ignores }));
   dropping?.finish();

@@ -1,17 +1,13 @@
-import {
-  finishGroup,
-  type Group,
-  type GroupOp,
-  type GroupRows,
-  KERNEL_STEPS_MIN,
-  newGroupRows,
-} from "./group.ts";
+import type { GroupRows } from "../../kernel/host/row-kernel.ts";
+import { finishGroup, type Group, type GroupOp, newGroupRows } from "./group.ts";
 import type { LabelSet } from "./label-table.ts";
 import { copyRow, newRow } from "./rows.ts";
 import type { Emit } from "./series.ts";
 
 /** A page has at most so many steps, unless it has a single row. */
 const PAGE_STEPS = 1024;
+/** A row that has its page to itself is copied to the kernel faster. */
+const OWN_PAGE_STEPS_MIN = 256;
 
 /** The groups of an aggregation. Their rows lie one after the other in pages; a group becomes an object only on demand. */
 export class GroupList {
@@ -27,7 +23,7 @@ export class GroupList {
   constructor(op: GroupOp, steps: number) {
     this.#op = op;
     this.#steps = steps;
-    this.#shift = steps >= KERNEL_STEPS_MIN ? 0 : Math.floor(Math.log2(PAGE_STEPS / steps));
+    this.#shift = steps >= OWN_PAGE_STEPS_MIN ? 0 : Math.floor(Math.log2(PAGE_STEPS / steps));
   }
 
   static of(op: GroupOp, steps: number, groups: readonly Group[]): GroupList {

@@ -1,23 +1,10 @@
 /** The info about classic buckets whose counts fall. It has figures, which are added up over the splits of a query. */
 import { secondText } from "../../base/time-text.ts";
+import type { Repairs } from "../../kernel/host/row-kernel.ts";
 import { formatShort, parseFloatGo } from "../syntax/go-text.ts";
 
 export const MONOTONICITY_INFO =
   "input to histogram_quantile needed to be fixed for monotonicity (see https://prometheus.io/docs/prometheus/latest/querying/functions/#histogram_quantile)";
-
-/** The buckets of one histogram whose counts were raised. */
-export interface RaisedBuckets {
-  readonly minBound: number;
-  readonly maxBound: number;
-  readonly maxDifference: number;
-}
-
-/** The same of several histograms and steps. */
-export interface Repairs extends RaisedBuckets {
-  readonly samples: number;
-  readonly fromMs: number;
-  readonly toMs: number;
-}
 
 export function addRepairs(known: Repairs | undefined, more: Repairs): Repairs {
   if (known === undefined) return more;

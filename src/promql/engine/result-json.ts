@@ -142,6 +142,7 @@ function literal(text: string): Literal {
 }
 
 const METRIC = literal('{"metric":{');
+const VALUE = literal('"value":');
 const VALUES = literal('"values":[');
 const SERIES_END = literal("]}");
 const SEPARATOR = literal(",");
@@ -151,23 +152,22 @@ function writeVector(out: ByteBuilder, data: VectorData): void {
   const { table, timeMs, labels, values, histograms } = data;
   const time = formatTimestamp(timeMs);
   const metric = new MetricWriter(table);
-  const head = literal(`"value":[${time},"`);
-  const numbers = numberTexts(values, out.checkSize);
+  const numbers = pointTexts(timeMs, values, out.checkSize);
   out.text('{"resultType":"vector","result":[');
-  // Each series has a closing brace more than its number's text, and the last no comma.
-  let restBytes = numbers.length + labels.length * (head.length + 1) + 1;
+  // Each series has a closing brace more than its point's text, and the last no comma.
+  let restBytes = numbers.length + labels.length * (VALUE.length + 1) + 1;
   for (const set of labels) restBytes += metric.sizeOf(set);
   out.reserve(restBytes);
   let from = 0;
   for (let i = 0; i < labels.length; i++) {
-    let to = from;
+    let to = from + time.length + '[,"0"]'.length;
     while (numbers.view.getUint8(to) !== COMMA) to++;
     if (i > 0) out.literal(SEPARATOR);
     const record = histograms.size === 0 ? undefined : histograms.get(i);
-    if (histograms.size > 0) out.reserve(metric.sizeOf(labels[i]!) + head.length + to - from + 1);
+    if (histograms.size > 0) out.reserve(metric.sizeOf(labels[i]!) + VALUE.length + to - from + 1);
     metric.write(out, labels[i]!);
     if (record === undefined) {
-      out.literal(head);
+      out.literal(VALUE);
       out.length = copyWords(numbers.view, from, to, out.view, out.length);
       out.view.setUint8(out.length++, BRACE);
     } else {
@@ -180,13 +180,16 @@ function writeVector(out: ByteBuilder, data: VectorData): void {
   out.literal(SERIES_END);
 }
 
-/** `1.5"],` for each value. */
-function numberTexts(values: Float64Array, checkSize: (bytes: number) => void): ByteBuilder {
+/** `[1435781430.781,"1.5"],` for each value. */
+function pointTexts(
+  timeMs: number,
+  values: Float64Array,
+  checkSize: (bytes: number) => void,
+): ByteBuilder {
   const out = new ByteBuilder(checkSize);
   if (values.length === 0) return out;
   points ??= new PointsJson();
-  points.setHeads([""]);
-  headsGrid = "";
+  points.setSteps(timeMs, 0, 1);
   for (const text of points.write(new Uint32Array(values.length), values)) out.append(text);
   out.literal(SEPARATOR);
   return out;
@@ -194,8 +197,6 @@ function numberTexts(values: Float64Array, checkSize: (bytes: number) => void): 
 
 /** Makes the text of points; one a thread. */
 let points: PointsJson | undefined;
-/** The grid whose times `points` has. A dashboard's panels share theirs, and writing them is most of a small query's evaluation. */
-let headsGrid = "";
 
 function writeGrid(
   out: ByteBuilder,
@@ -205,13 +206,8 @@ function writeGrid(
 ): void {
   const metric = new MetricWriter(table);
   out.text('{"resultType":"matrix","result":[');
-  const gridKey = `${grid.startMs} ${grid.stepMs} ${grid.count}`;
-  if (series.length > 0 && gridKey !== headsGrid) {
-    points ??= new PointsJson();
-    const times = Array.from({ length: grid.count }, (_, s) => grid.startMs + s * grid.stepMs);
-    points.setHeads(times.map((timeMs) => `[${formatTimestamp(timeMs)},"`));
-    headsGrid = gridKey;
-  }
+  if (series.length > 0)
+    (points ??= new PointsJson()).setSteps(grid.startMs, grid.stepMs, grid.count);
   const pointCount = series.reduce((sum, { values }) => sum + values.length, 0);
   let pointsDone = 0;
   series.forEach(({ labels, steps, values, histograms = [] }, i) => {

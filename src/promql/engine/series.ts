@@ -13,7 +13,7 @@ export interface Series extends Row {
 
 export interface Emit {
   (series: Series): void;
-  /** True: it would drop a series of only these floats, so the caller need not make its labels. */
+  /** True: it would drop a series of only these floats, so the caller need not make its labels. It may filter them already. */
   readonly ignores?: (values: Float64Array, present: Uint8Array) => boolean;
 }
 

@@ -1,13 +1,10 @@
-import { sortGo } from "../functions/go-sort.ts";
+import { rowKernel } from "../../kernel/host/row-kernel.ts";
 import { labelOrder } from "./label-order.ts";
 import type { LabelTable } from "./label-table.ts";
 import type { Emit } from "./series.ts";
 import type { SeriesList } from "./series-list.ts";
 
-/**
- * At most k series of a group at a step, those with the greatest (`sign` 1) or least (-1) values: the best first, NaN last. Which ones of equal
- * series are chosen is up to the heap: this one is Go's, step by step, so that the choice is Prometheus'.
- */
+/** At most k series of a group at a step, those with the greatest (`sign` 1) or least (-1) values: the best first, NaN last. */
 export function bestK(
   list: SeriesList,
   group: Int32Array,
@@ -15,35 +12,15 @@ export function bestK(
   k: number,
   sign: 1 | -1,
 ): number[] {
-  // The worst of the chosen is on top; NaN is worse than everything, itself included.
-  const heap: Ranked[] = [];
-  let worst = 0;
+  const kernel = rowKernel();
+  kernel.beginBest(Math.min(k, group.length));
   for (let i = 0; i < group.length; i++) {
     const series = group[i]!;
     const { values, present } = list.pageOf(series);
     const at = list.offsetOf(series) + step;
-    const rank = values[at]! * sign;
-    if ((heap.length >= k && !isBetter(rank, worst, 1)) || present[at] === 0) continue;
-    if (heap.length < k) {
-      heap.push({ series, rank });
-      rise(heap, isWorse);
-    } else {
-      heap[0] = { series, rank };
-      sink(heap, isWorse);
-    }
-    worst = heap[0]!.rank;
+    if (present[at] === 1) kernel.offer(series, values[at]! * sign);
   }
-  return sortGo(heap, (a, b) => isWorse(b, a)).map(({ series }) => series);
-}
-
-interface Ranked {
-  readonly series: number;
-  /** Its value times the sign: greater is better. */
-  readonly rank: number;
-}
-
-function isWorse(a: Ranked, b: Ranked): boolean {
-  return Number.isNaN(a.rank) || a.rank < b.rank;
+  return kernel.takeBest();
 }
 
 /** Whether the best k are the same however the group is ordered: the one behind them is no match for the last of them. */
@@ -113,29 +90,5 @@ export class ChosenSeries {
       series.present.set(this.stepsOf(order[next++]!));
       emit(series);
     }, order);
-  }
-}
-
-/** Brings the last item up to its place. */
-function rise<Item>(heap: Item[], isLess: (a: Item, b: Item) => boolean): void {
-  let at = heap.length - 1;
-  while (at > 0) {
-    const parent = (at - 1) >> 1;
-    if (!isLess(heap[at]!, heap[parent]!)) return;
-    [heap[at], heap[parent]] = [heap[parent]!, heap[at]!];
-    at = parent;
-  }
-}
-
-/** Brings the first item down to its place. */
-function sink<Item>(heap: Item[], isLess: (a: Item, b: Item) => boolean): void {
-  let at = 0;
-  for (;;) {
-    let child = 2 * at + 1;
-    if (child >= heap.length) return;
-    if (child + 1 < heap.length && isLess(heap[child + 1]!, heap[child]!)) child++;
-    if (!isLess(heap[child]!, heap[at]!)) return;
-    [heap[at], heap[child]] = [heap[child]!, heap[at]!];
-    at = child;
   }
 }

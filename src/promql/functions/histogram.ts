@@ -1,4 +1,5 @@
 import { must } from "../../base/assert.ts";
+import { type Repairs, rowKernel } from "../../kernel/host/row-kernel.ts";
 import { METRIC_NAME } from "../../model/labels.ts";
 import { SeriesMerger } from "../engine/duplicates.ts";
 import { type EvalContext, listed } from "../engine/eval-context.ts";
@@ -6,12 +7,7 @@ import { oncePerId } from "../engine/hash-index.ts";
 import { addHistogramNotes, forMetric } from "../engine/histogram-notes.ts";
 import { floatsOf } from "../engine/histogram-steps.ts";
 import type { LabelSet } from "../engine/label-table.ts";
-import {
-  addRepairs,
-  MONOTONICITY_INFO,
-  type Repairs,
-  repairsText,
-} from "../engine/monotonicity-info.ts";
+import { addRepairs, MONOTONICITY_INFO, repairsText } from "../engine/monotonicity-info.ts";
 import { newRow } from "../engine/rows.ts";
 import type { Emit, Series } from "../engine/series.ts";
 import type { SeriesList } from "../engine/series-list.ts";
@@ -19,7 +15,7 @@ import type { Grid } from "../plan/grid.ts";
 import { type Call, type Expr, stringValue, unwrapParens } from "../syntax/ast.ts";
 import { formatShort, parseFloatGo, quoteGo } from "../syntax/go-text.ts";
 import { measured } from "./native-histogram.ts";
-import { Buckets, bucketFraction, bucketQuantile } from "./quantile.ts";
+import { Buckets, bucketFraction } from "./quantile.ts";
 import { withQuantileLabel } from "./quantile-labels.ts";
 
 /** Series of one classic histogram, by upper bound. */
@@ -103,6 +99,7 @@ export function evaluateHistogramFunction(
   const repairs = new Map<string, Repairs>();
   const { values, present } = newRow(grid.count);
   const buckets = new Buckets();
+  const kernel = rowKernel();
   const estimateClassic = (histogram: ClassicHistogram, estimate: Estimate): void => {
     const [first, second] = estimate.scalars;
     const quantiles = must(first, "a scalar argument");
@@ -111,17 +108,12 @@ export function evaluateHistogramFunction(
       readBuckets(histogram, s, buckets);
       if (buckets.length === 0) continue;
       present[s] = 1;
-      if (!isQuantile) {
-        values[s] = bucketFraction(quantiles[s]!, must(second, "two bounds")[s]!, buckets);
-        continue;
-      }
-      const { value, raised } = bucketQuantile(quantiles[s]!, buckets);
-      values[s] = value;
-      if (raised === undefined) continue;
-      const timeMs = grid.startMs + s * grid.stepMs;
-      const repair = { ...raised, samples: 1, fromMs: timeMs, toMs: timeMs };
-      repairs.set(histogram.name, addRepairs(repairs.get(histogram.name), repair));
+      values[s] = isQuantile
+        ? kernel.bucketQuantile(quantiles[s]!, buckets, grid.startMs + s * grid.stepMs)
+        : bucketFraction(quantiles[s]!, must(second, "two bounds")[s]!, buckets);
     }
+    const raised = kernel.takeRepairs();
+    if (raised) repairs.set(histogram.name, addRepairs(repairs.get(histogram.name), raised));
     if (!present.includes(1)) return;
     estimate.emit({ labels: resultLabels(histogram.labels), dropName: true, values, present });
   };

@@ -1,5 +1,4 @@
-/** Quantiles of values and of classic histograms, as Prometheus calculates them. */
-import type { RaisedBuckets } from "../engine/monotonicity-info.ts";
+/** Quantiles of values and fractions of classic histograms, as Prometheus calculates them. */
 
 /** Ascending, NaN first. Sorts in place. */
 export function sortValues(values: Float64Array): Float64Array {
@@ -46,40 +45,6 @@ export class Buckets {
   }
 }
 
-/** Relative differences of neighbouring buckets below this are taken for rounding errors. */
-const SMALL_DELTA = 1e-12;
-
-/** Changes `buckets`. `raised`: where counts fell from one bucket to the next. */
-export function bucketQuantile(
-  q: number,
-  buckets: Buckets,
-): { value: number; raised?: RaisedBuckets | undefined } {
-  if (Number.isNaN(q)) return { value: Number.NaN };
-  if (q < 0) return { value: Number.NEGATIVE_INFINITY };
-  if (q > 1) return { value: Number.POSITIVE_INFINITY };
-  if (!buckets.hasInfinity) return { value: Number.NaN };
-  const raised = makeMonotonic(buckets);
-  const { bounds, counts } = buckets;
-  const last = buckets.length - 1;
-  if (last < 1) return { value: Number.NaN };
-  const observations = counts[last]!;
-  if (observations === 0) return { value: Number.NaN };
-  let rank = q * observations;
-  let index = 0;
-  while (index < last && !(counts[index]! >= rank)) index++;
-  if (index === last) return { value: bounds[last - 1]!, raised };
-  const end = bounds[index]!;
-  if (index === 0 && end <= 0) return { value: end, raised };
-  let start = 0;
-  let count = counts[index]!;
-  if (index > 0) {
-    start = bounds[index - 1]!;
-    count -= counts[index - 1]!;
-    rank -= counts[index - 1]!;
-  }
-  return { value: start + (end - start) * (rank / count), raised };
-}
-
 /** The fraction of observations in [lower, upper], interpolated linearly within buckets. */
 export function bucketFraction(lower: number, upper: number, buckets: Buckets): number {
   if (!buckets.hasInfinity) return Number.NaN;
@@ -108,35 +73,4 @@ function rankOf(value: number, { bounds, counts, length }: Buckets, count: numbe
     lowerBound = upperBound;
   }
   return count;
-}
-
-function makeMonotonic({ bounds, counts, length }: Buckets): RaisedBuckets | undefined {
-  let raised: RaisedBuckets | undefined;
-  let previous = counts[0]!;
-  for (let i = 1; i < length; i++) {
-    const count = counts[i]!;
-    if (count === previous) continue;
-    if (almostEqual(previous, count)) {
-      counts[i] = previous;
-    } else if (count < previous) {
-      counts[i] = previous;
-      raised = {
-        minBound: raised?.minBound ?? bounds[i]!,
-        maxBound: bounds[i]!,
-        maxDifference: Math.max(raised?.maxDifference ?? 0, previous - count),
-      };
-    } else {
-      previous = count;
-    }
-  }
-  return raised;
-}
-
-function almostEqual(a: number, b: number): boolean {
-  if (Number.isNaN(a) && Number.isNaN(b)) return true;
-  const sum = Math.abs(a) + Math.abs(b);
-  const difference = Math.abs(a - b);
-  const smallestNormal = 2.2250738585072014e-308;
-  if (a === 0 || b === 0 || sum < smallestNormal) return difference < SMALL_DELTA * smallestNormal;
-  return difference / Math.min(sum, Number.MAX_VALUE) < SMALL_DELTA;
 }

@@ -1,14 +1,12 @@
 /** Binary operators on numbers, for the planner and the engine. */
 
 import { OpError } from "../../base/errors.ts";
+import { BINARY_NUMBERS, rowKernel } from "../../kernel/host/row-kernel.ts";
+import { GIVES_BOOL, GIVES_LEFT, GIVES_RIGHT } from "../../kernel/layout/rows.ts";
 import { maxGo, minGo, powGo } from "../functions/go-math.ts";
-import { type BinaryOp, isComparison } from "../syntax/ast.ts";
+import type { BinaryOp } from "../syntax/ast.ts";
 
 export function scalarBinary(op: BinaryOp, left: Float64Array, right: Float64Array): Float64Array {
-  if (isComparison(op)) {
-    const compare = comparison(op);
-    return left.map((value, step) => (compare(value, right[step]!) ? 1 : 0));
-  }
   const result = new Float64Array(left.length);
   calculateRow(op, left, right, result);
   return result;
@@ -24,58 +22,36 @@ export function scalarExtreme(
   return left.map((value, step) => pick(value, right[step]!));
 }
 
-/** The common operators have their own loops: a call for each step would allocate its numbers. */
+/** A comparison gives 1 or 0. `out` may be an operand. */
 export function calculateRow(
   op: BinaryOp,
   a: Float64Array,
   b: Float64Array,
   out: Float64Array,
 ): void {
-  const steps = out.length;
-  if (op === "+") for (let s = 0; s < steps; s++) out[s] = a[s]! + b[s]!;
-  else if (op === "-") for (let s = 0; s < steps; s++) out[s] = a[s]! - b[s]!;
-  else if (op === "*") for (let s = 0; s < steps; s++) out[s] = a[s]! * b[s]!;
-  else if (op === "/") for (let s = 0; s < steps; s++) out[s] = a[s]! / b[s]!;
-  else {
-    const calculate = arithmetic(op);
-    for (let s = 0; s < steps; s++) out[s] = calculate(a[s]!, b[s]!);
-  }
+  const number = BINARY_NUMBERS[op];
+  if (number !== undefined) return rowKernel().combine(number, GIVES_BOOL, a, b, out);
+  const calculate = ARITHMETIC[op];
+  if (calculate === undefined)
+    throw new OpError("not-implemented", `operator ${op} is not supported on numbers`);
+  for (let s = 0; s < out.length; s++) out[s] = calculate(a[s]!, b[s]!);
 }
 
-export function arithmetic(op: BinaryOp): (a: number, b: number) => number {
-  switch (op) {
-    case "+":
-      return (a, b) => a + b;
-    case "-":
-      return (a, b) => a - b;
-    case "*":
-      return (a, b) => a * b;
-    case "/":
-      return (a, b) => a / b;
-    case "%":
-      return (a, b) => a % b;
-    case "^":
-      return powGo;
-    case "atan2":
-      return Math.atan2;
-    default:
-      throw new OpError("not-implemented", `operator ${op} is not supported on numbers`);
-  }
-}
+/** The kernel has the other operators. */
+const ARITHMETIC: Partial<Record<BinaryOp, (a: number, b: number) => number>> = {
+  "%": (a, b) => a % b,
+  "^": powGo,
+  atan2: Math.atan2,
+};
 
-export function comparison(op: BinaryOp): (a: number, b: number) => boolean {
-  switch (op) {
-    case "==":
-      return (a, b) => a === b;
-    case "!=":
-      return (a, b) => a !== b;
-    case ">":
-      return (a, b) => a > b;
-    case "<":
-      return (a, b) => a < b;
-    case ">=":
-      return (a, b) => a >= b;
-    default:
-      return (a, b) => a <= b;
-  }
+/** Leaves `out` the steps at which the comparison holds, with the values of the operand that is kept. */
+export function filterRow(
+  op: BinaryOp,
+  a: Float64Array,
+  b: Float64Array,
+  keepsRight: boolean,
+  out: { readonly values: Float64Array; readonly present: Uint8Array },
+): void {
+  const gives = keepsRight ? GIVES_RIGHT : GIVES_LEFT;
+  rowKernel().combine(BINARY_NUMBERS[op]!, gives, a, b, out.values, out.present);
 }

@@ -155,14 +155,14 @@ function writeWord(at: usize, text: u32, length: usize): usize {
   return at + length;
 }
 
-function digitCount(value: u64): usize {
+export function digitCount(value: u64): usize {
   let count: usize = 1;
   for (let power: u64 = 10; power <= value; power *= 10) count++;
   return count;
 }
 
 /** The last `count` digits. */
-function writeDigits(value: u64, at: usize, count: usize): void {
+export function writeDigits(value: u64, at: usize, count: usize): void {
   let end = at + count;
   while (value > 0xffffffff) {
     const high = value / 100000000;
