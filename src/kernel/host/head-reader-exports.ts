@@ -53,6 +53,9 @@ export interface ReaderExports extends CensusExports {
     maxTime: bigint,
     seriesMax: number,
   ): number;
+  collectRowLabels(refs: number, count: number, wanted: number): number;
+  collectRows(refs: number, count: number, fromMs: number, toMs: number, newest: number): number;
+  markOverlapping(refs: number, count: number, fromMs: number, toMs: number, marks: number): void;
   columnAddress(index: number): number;
   columnLength(index: number): number;
   beginCollect(): void;

@@ -32,9 +32,15 @@ interface KernelImports {
   readonly relabelSeries: (slotsAt: number, count: number) => number;
   /** Before the memory grows by so many pages of 64 KiB. An instance in which this has thrown is corrupt. */
   readonly growing: (pages: number) => void;
+  /** Only a program does (assembly/query/program.ts). */
+  readonly loadBlock: (read: number, index: number) => number;
 }
 
-const NO_IMPORTS: KernelImports = { relabelSeries: () => -1, growing: () => {} };
+const NO_IMPORTS: KernelImports = {
+  relabelSeries: () => -1,
+  growing: () => {},
+  loadBlock: () => 0,
+};
 
 /** A new instance with an empty memory. `Exports` is the slice of exports that the wrapper uses. */
 export function instantiateKernel<Exports>(

@@ -42,6 +42,25 @@ export function resultJson(
   return out.bytes();
 }
 
+/** Returns all that stands before the first point of each series. That of series i begins at `offsets[i]`. */
+export function seriesOpenings(
+  table: LabelTable,
+  sets: readonly LabelSet[],
+  isInstant: boolean,
+): { readonly bytes: Uint8Array; readonly offsets: Uint32Array } {
+  const metric = new MetricWriter(table);
+  const key = isInstant ? VALUE : VALUES;
+  const out = new ByteBuilder(() => {});
+  out.reserve(sets.reduce((sum, labels) => sum + metric.sizeOf(labels) + key.length, 0));
+  const offsets = new Uint32Array(sets.length + 1);
+  for (let i = 0; i < sets.length; i++) {
+    metric.write(out, sets[i]!);
+    out.literal(key);
+    offsets[i + 1] = out.length;
+  }
+  return { bytes: new Uint8Array(out.view.buffer, 0, out.length), offsets };
+}
+
 /** Seconds with no or exactly three decimals. */
 export function formatTimestamp(timeMs: number): string {
   const absolute = Math.abs(timeMs);

@@ -6,6 +6,7 @@ import type { HistogramRecord } from "../../kernel/host/histogram-row.ts";
 import type { Histogram } from "../../model/histogram.ts";
 import type { Label, Labels } from "../../model/labels.ts";
 import type { ResultData } from "./engine.ts";
+import type { LabelSet, LabelTable } from "./label-table.ts";
 
 export interface PackedVector {
   /** Each distinct label once. */
@@ -45,18 +46,34 @@ export function packVector(data: ResultData, checkSize: (bytes: number) => void)
   if (data.kind !== "vector") {
     throw new OpError("execution", "rule result is not a vector or scalar");
   }
+  const histograms = new Map<number, HistogramRecord>();
+  let histogramBytes = 0;
+  for (const [at, record] of data.histograms) {
+    // A view would take its whole buffer along.
+    histograms.set(at, Uint8Array.from(record));
+    histogramBytes += record.length;
+  }
+  const labels = packLabels(data.table, data.labels, (bytes) => checkSize(bytes + histogramBytes));
+  return { ...labels, values: data.values.slice(0, data.labels.length), histograms };
+}
+
+/** The result has no values yet. */
+export function packLabels(
+  { sets, pairs, symbols }: LabelTable,
+  labels: readonly LabelSet[],
+  checkSize: (bytes: number) => void,
+): PackedVector {
   const names: string[] = [];
   const texts: string[] = [];
-  const { sets, pairs, symbols } = data.table;
-  const offsets = new Uint32Array(data.labels.length + 1);
-  for (const [at, set] of data.labels.entries()) {
+  const offsets = new Uint32Array(labels.length + 1);
+  for (const [at, set] of labels.entries()) {
     offsets[at + 1] = offsets[at]! + sets.ends[set]! - sets.starts[set]!;
   }
-  const refs = new Uint32Array(offsets[data.labels.length]!);
+  const refs = new Uint32Array(offsets[labels.length]!);
   const refOfPair = new Int32Array(pairs.size).fill(-1);
-  let sizeBytes = SERIES_BYTES * data.labels.length;
+  let sizeBytes = SERIES_BYTES * labels.length;
   let end = 0;
-  for (const set of data.labels) {
+  for (const set of labels) {
     for (let at = sets.starts[set]!; at < sets.ends[set]!; at++) {
       const pair = sets.items[at]!;
       if (refOfPair[pair] === -1) {
@@ -70,15 +87,8 @@ export function packVector(data: ResultData, checkSize: (bytes: number) => void)
       refs[end++] = refOfPair[pair]!;
     }
   }
-  const histograms = new Map<number, HistogramRecord>();
-  for (const [at, record] of data.histograms) {
-    // A view would take its whole buffer along.
-    histograms.set(at, Uint8Array.from(record));
-    sizeBytes += record.length;
-  }
   checkSize(sizeBytes + LABEL_BYTES * refs.length);
-  const values = data.values.slice(0, data.labels.length);
-  return { names, texts, refs, offsets, values, histograms };
+  return { names, texts, refs, offsets, values: new Float64Array(0), histograms: new Map() };
 }
 
 function packGrid(
@@ -89,11 +99,8 @@ function packGrid(
   let count = 0;
   for (const [at, one] of series.entries())
     ends[at] = count += one.steps.length + (one.histograms?.length ?? 0);
-  const instant = { labels: series.map(({ labels }) => labels), values: new Float64Array(0) };
-  const labels = packVector(
-    { kind: "vector", table, timeMs: grid.startMs, ...instant, histograms: new Map() },
-    (bytes) => checkSize(bytes + POINT_BYTES * count),
-  );
+  const sets = series.map((one) => one.labels);
+  const labels = packLabels(table, sets, (bytes) => checkSize(bytes + POINT_BYTES * count));
   const [values, timesMs] = [new Float64Array(count), new Float64Array(count)];
   const histograms = new Map<number, HistogramRecord>();
   let end = 0;
