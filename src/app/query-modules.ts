@@ -173,6 +173,7 @@ export const queryModules: readonly Module<Parts>[] = [
           ),
         ],
         slicer: machine.slicer,
+        memory: machine.memory,
         openPool: machine.openQueryPool,
         limits: withSidecarPairs(limits, sidecarReads.sidecars, bucketIndexes),
         clock: machine.clock,

@@ -2,6 +2,7 @@
 
 import type { Registry } from "prom-client";
 import type { Clock } from "../base/clock.ts";
+import type { ProcessMemory } from "../base/process-memory.ts";
 import { QueryGate } from "../base/query-gate.ts";
 import { TimeSlicer } from "../base/time-slicer.ts";
 import type { LimitsSource } from "../model/limits.ts";
@@ -34,6 +35,7 @@ export interface QuerierComponentDependencies {
   readonly clock: Clock;
   readonly registry: Registry;
   readonly slicer?: TimeSlicer | undefined;
+  readonly memory?: ProcessMemory | undefined;
   readonly openPool?: typeof openWorkerPool | undefined;
 }
 
@@ -73,6 +75,7 @@ export class QuerierComponent {
       evaluatesSmall: workerFile === undefined,
       limits: federatedLimits(pairs),
       pairs,
+      memory: dependencies.memory,
       clock,
       metrics: this.#metrics,
       slicer: dependencies.slicer ?? new TimeSlicer(clock),

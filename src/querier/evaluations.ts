@@ -10,7 +10,7 @@ import type { QueryResult } from "../query/service.ts";
 import type { QueryStats } from "../query/stats.ts";
 import type { EncodedSeriesSet } from "../storage/encoded-series.ts";
 import { jobFor, queryJobBuffers, unwrapResult } from "./evaluation.ts";
-import type { QueryThreads } from "./query-threads.ts";
+import type { QueryThreads, Within } from "./query-threads.ts";
 import { RuleLanes } from "./rule-lanes.ts";
 import { evaluateSmall, isSmall } from "./small-evaluations.ts";
 
@@ -94,24 +94,35 @@ export class Evaluations {
     return { ...answer, stats: { ...answer.stats, cpuMs: clock.monotonicMs() - startMs } };
   }
 
-  async #inThread(
-    { tenant, turn, isTyped, isPast }: EvaluatedFor,
+  #inThread(
+    caller: EvaluatedFor,
     { request, window, limits, options }: PlannedQuery,
     sets: readonly EncodedSeriesSet[],
     { deadline, budget }: Running,
   ): Promise<QueryAnswer> {
-    const job = { ...jobFor(request, window, sets, limits, options), isTyped };
-    const lane = isPast ? "slow" : isTyped && this.#lanes.laneOf(tenant, request.query);
-    const place = lane ? `${turn} ${lane}` : turn;
+    const job = { ...jobFor(request, window, sets, limits, options), isTyped: caller.isTyped };
     const { signal } = deadline;
     const within = { budget, signal, stop: job.limits.stop, transferOf: queryJobBuffers };
+    const cpuMsOf = (answer: QueryAnswer) => (answer.ok ? answer.stats : answer).cpuMs;
+    return this.inThread<typeof job, QueryAnswer>(caller, job, within, cpuMsOf);
+  }
+
+  /** Rules take turns for threads in lanes, by the CPU time of their last run. */
+  async inThread<Job extends { readonly query: string }, Outcome>(
+    { tenant, turn, isTyped, isPast }: EvaluatedFor,
+    job: Job,
+    within: Within<Job>,
+    cpuMsOf: (outcome: Outcome) => number | undefined,
+  ): Promise<Outcome> {
+    const lane = isPast ? "slow" : isTyped && this.#lanes.laneOf(tenant, job.query);
+    const place = lane ? `${turn} ${lane}` : turn;
     let cpuMs = Infinity;
     try {
-      const answer = (await this.#deps.threads.runWithin(place, job, within)) as QueryAnswer;
-      cpuMs = (answer.ok ? answer.stats : answer).cpuMs ?? 0;
-      return answer;
+      const outcome = (await this.#deps.threads.runWithin(place, job, within)) as Outcome;
+      cpuMs = cpuMsOf(outcome) ?? 0;
+      return outcome;
     } finally {
-      if (isTyped && !isPast) this.#lanes.note(tenant, request.query, cpuMs);
+      if (isTyped && !isPast) this.#lanes.note(tenant, job.query, cpuMs);
     }
   }
 }

@@ -1,6 +1,7 @@
 import { Counter, Gauge, Histogram, type Registry } from "prom-client";
 import type { QueryGate } from "../base/query-gate.ts";
 import { DURATION_BUCKETS, queryQueueMetrics } from "../query/metrics.ts";
+import type { QueryStats } from "../query/stats.ts";
 import { type TenantCounter, tenantLabels } from "../query/tenant-labels.ts";
 import type { QueryThreads } from "./query-threads.ts";
 
@@ -25,6 +26,11 @@ export function querierMetrics(
       buckets: DURATION_BUCKETS,
       registers,
     }),
+    preparedQueries: new Counter({
+      name: "muninn_querier_prepared_queries_total",
+      help: "Queries that ran as prepared programs over the head of this process, without rules.",
+      registers,
+    }),
     querySeconds: tenants.counter(
       new Counter({
         name: "cortex_query_seconds_total",
@@ -44,6 +50,25 @@ export function querierMetrics(
       "Samples read by the evaluation of queries.",
     ),
   };
+}
+
+export function countQuery(
+  metrics: QuerierMetrics,
+  tenant: string,
+  stats: QueryStats,
+  isSharded: boolean,
+): void {
+  const user = { user: tenant };
+  metrics.tenants.noteFetched(tenant, stats.fetchedSeries);
+  metrics.fetchedSeries.inc(user, stats.fetchedSeries);
+  metrics.fetchedChunks.inc(user, stats.fetchedChunks);
+  metrics.fetchedChunkBytes.inc(user, stats.fetchedChunkBytes);
+  metrics.samplesProcessed.inc(user, stats.decodedSamples);
+  const workMs = stats.fetchMs + stats.evaluationMs;
+  metrics.querySeconds.inc({ sharded: String(isSharded), user: tenant }, workMs / 1000);
+  metrics.stageDuration.observe({ stage: "queue" }, stats.queueMs / 1000);
+  metrics.stageDuration.observe({ stage: "fetch" }, stats.fetchMs / 1000);
+  metrics.stageDuration.observe({ stage: "evaluation" }, stats.evaluationMs / 1000);
 }
 
 export type IngesterReadMetrics = ReturnType<typeof ingesterReadMetrics>;

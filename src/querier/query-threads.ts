@@ -25,7 +25,7 @@ export interface QueryThreadsOptions {
   readonly queueMax: number;
 }
 
-interface Within<Job> {
+export interface Within<Job> {
   readonly budget: RequestBudget;
   readonly signal: AbortSignal;
   readonly stop?: StopFlag | undefined;

@@ -9,9 +9,11 @@ import { CHUNK_ENCODING, type EncodedSeriesSet } from "../storage/encoded-series
 import { hasLabelOf } from "../storage/hidden-parts.ts";
 
 /** These bound what the main thread evaluates in one step, which then takes a few milliseconds at most. */
-const SMALL = {
+export const SMALL = {
   series: 1024,
   operators: 64,
+  /** A program spends far less on a series. This counts the rows of all its operators. */
+  programRows: 4096,
   /** Series × steps, summed over the operators. */
   cells: 2 ** 18,
   samples: 2 ** 18,
@@ -21,7 +23,7 @@ const SMALL = {
 } as const;
 
 /** Writing a point as JSON takes as long as this many operators. */
-const JSON_OPERATORS = 4;
+export const JSON_OPERATORS = 4;
 
 const RAW_SAMPLE_BYTES = 16;
 

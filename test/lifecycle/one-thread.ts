@@ -1,6 +1,7 @@
 import { syncBuiltinESMExports } from "node:module";
 import zlib from "node:zlib";
 import runQuery, { type QueryJob } from "../../src/promql/engine/worker.ts";
+import { type ProgramJob, runProgramJob } from "../../src/querier/prepared/program-job.ts";
 import { QueryThreads } from "../../src/querier/query-threads.ts";
 import { type ReadJob, runReadJob } from "../../src/querier/remote-read/read-job.ts";
 import { runSeriesJob, type SeriesJob } from "../../src/querier/series-job.ts";
@@ -15,8 +16,13 @@ export function oneThread(): Disposable {
     replace(zlib, { gzip: withCallback(zlib.gzipSync), gunzip: withCallback(zlib.gunzipSync) }),
     replace(QUERIER_DEFAULTS, { threads: 0 }),
     replace(QueryThreads.prototype, {
-      runWithin: async (_tenant: string, job: QueryJob | ReadJob) =>
-        "kind" in job ? runReadJob(job, () => {}) : runQuery(job),
+      runWithin: async (_tenant: string, job: QueryJob | ProgramJob | ReadJob) => {
+        if (!("kind" in job)) return runQuery(job);
+        const reserve = (): void => {};
+        return job.kind === "program"
+          ? runProgramJob(job, reserve, Infinity)
+          : runReadJob(job, reserve);
+      },
       run: async (_tenant: string, job: SeriesJob) => runSeriesJob(job),
     }),
   ];

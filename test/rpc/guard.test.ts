@@ -28,7 +28,7 @@ function intercepted(ingester: IngesterClient, intercept: Interceptor): Ingester
       name,
       (...args: unknown[]) =>
         intercept(call, call.request.encode(args, { instanceId: "", address: "" }), async () =>
-          Reflect.apply(ingester[name as keyof IngesterClient], ingester, args),
+          Reflect.apply(ingester[name as Exclude<keyof IngesterClient, "direct">], ingester, args),
         ),
     ],
   );

@@ -6,11 +6,13 @@ import type { Clock } from "../../base/clock.ts";
 import { OpError } from "../../base/errors.ts";
 import { sparseLru } from "../../base/sparse-lru.ts";
 import { compareText } from "../../base/text-order.ts";
-import { perform } from "../../base/work.ts";
+import { perform, type Work } from "../../base/work.ts";
 import { HIDDEN_LABELS, isHiddenLabel } from "../../model/hidden-labels.ts";
+import type { LabelPolicy } from "../../model/label-policy.ts";
 import { METRIC_NAME } from "../../model/labels.ts";
 import type { Matcher } from "../../model/matchers.ts";
 import { visibleMatchers, visibleRequest } from "../../model/visible-matchers.ts";
+import type { DirectRequest, DirectSelection, DirectSource } from "../../storage/direct-source.ts";
 import { type EncodedSeriesSet, emptySeriesSet } from "../../storage/encoded-series.ts";
 import { hasLabelOf, withoutLabels } from "../../storage/hidden-parts.ts";
 import { distinctSeries } from "../../storage/merge.ts";
@@ -72,6 +74,12 @@ export class JoinedParts implements Queryable {
     }
     checkSelectLimits({ series: set.visibleSeriesCount ?? set.seriesCount }, request.limits);
     return set;
+  }
+
+  /** A part that appears later is a new series to the selection, which is then made again and declined here. */
+  direct(tenant: string, minTimeMs: number, policy?: LabelPolicy): DirectSource | undefined {
+    const source = this.#source.direct?.(tenant, minTimeMs, policy);
+    return source && { head: source.head, select: (request) => withoutParts(source, request) };
   }
 
   async labelNames(tenant: string, original: LabelsRequest): Promise<string[]> {
@@ -156,7 +164,18 @@ function keyOf(tenant: string, matchers: readonly Matcher[]): string {
   return `${named?.value.slice(0, KEY_LENGTH_MAX / 2)} ${tenant}`.slice(0, KEY_LENGTH_MAX);
 }
 
-function showingHiddenLabels(request: SelectRequest): SelectRequest {
+function* withoutParts(
+  source: DirectSource,
+  request: DirectRequest,
+): Work<DirectSelection | undefined> {
+  if (request.matchers.some(({ name }) => isHiddenLabel(name))) return undefined;
+  const found = yield* source.select(showingHiddenLabels(request));
+  return found === undefined || hasLabelOf(found.labels) ? undefined : found;
+}
+
+function showingHiddenLabels<Request extends SelectRequest | DirectRequest>(
+  request: Request,
+): Request {
   const { labelsWanted } = request;
   if (labelsWanted === undefined) return request;
   const shown = [...new Set([...labelsWanted, ...HIDDEN_LABELS])].sort(compareText);

@@ -1,0 +1,298 @@
+/** Prepares and runs programs. Every method may decline by giving undefined, and then leaves the query's stats as they were. */
+import type { Clock } from "../../base/clock.ts";
+import type { ProcessMemory } from "../../base/process-memory.ts";
+import { newStopFlag } from "../../base/stop-flag.ts";
+import { inTurn, type RequestBudget, type Work } from "../../base/work.ts";
+import type { RowBlock } from "../../kernel/host/row-block.ts";
+import { PAIR_LABELS } from "../../model/replica-labels.ts";
+import { planQuery, type QueryOptions, type QueryPlan } from "../../promql/plan/plan.ts";
+import { type Compiled, compileProgram } from "../../promql/prepared/compile.ts";
+import { isProgrammable } from "../../promql/prepared/programmable.ts";
+import { type ProgramResult, runProgram } from "../../promql/prepared/run.ts";
+import type { QuerierOptions } from "../../query/options.ts";
+import { parsedQuery, parseOptions } from "../../query/planning.ts";
+import type { QueryStats } from "../../query/stats.ts";
+import type { DirectHead, DirectSource } from "../../storage/direct-source.ts";
+import type { SeriesLabels } from "../../storage/encoded-series.ts";
+import { hasLabelOf } from "../../storage/hidden-parts.ts";
+import type { Queryable } from "../../storage/queryable.ts";
+import { withPairLabels } from "../pair-tenants.ts";
+import { SMALL } from "../small-evaluations.ts";
+import type { Attempt } from "./attempt.ts";
+import { type Preparation, Preparations, type Prepared, rowLabels } from "./preparations.ts";
+import type { ProgramJob, ProgramOutcome, Uncompiled } from "./program-job.ts";
+
+export interface ProgramRunsDependencies {
+  readonly queryable: Queryable;
+  readonly clock: Clock;
+  readonly memory?: ProcessMemory | undefined;
+}
+
+export interface Ran extends ProgramResult {
+  readonly prepared: Prepared;
+}
+
+/** A request that may wait has these. */
+export interface Waiting {
+  readonly budget: RequestBudget;
+  readonly stats: QueryStats;
+  readonly inThread: (job: ProgramJob) => Promise<ProgramOutcome>;
+}
+
+/** A worker compiles programs of up to so many series, and runs those whose matrices have up to so many cells. Others stream. */
+const WIDE = { series: 2 ** 17, cells: 2 ** 20 };
+
+/** The series of a program that a worker has yet to compile. */
+interface Selected extends Pick<Prepared, "numbering" | "series" | "closed"> {
+  readonly sets: readonly SeriesLabels[];
+}
+
+export class ProgramRuns {
+  readonly #options: QuerierOptions;
+  readonly #deps: ProgramRunsDependencies;
+  readonly #preparations: Preparations;
+
+  constructor(options: QuerierOptions, dependencies: ProgramRunsDependencies) {
+    this.#options = options;
+    this.#deps = dependencies;
+    this.#preparations = new Preparations(dependencies.clock, dependencies.memory);
+  }
+
+  /** Runs a small program that is prepared and has all that it needs in memory. */
+  now(attempt: Attempt, stats: QueryStats): Ran | undefined {
+    const { clock } = this.#deps;
+    const preparation = this.#preparations.get(attempt.tenant, attempt.key, attempt.limits);
+    const prepared = preparation?.prepared;
+    if (preparation === undefined || prepared === undefined || !attempt.isSmall(prepared))
+      return undefined;
+    const startMs = clock.monotonicMs();
+    const head = this.#sourceFor(attempt, preparation)?.head;
+    if (head?.numbering !== prepared.numbering) return undefined;
+    const blocks: RowBlock[][] = [];
+    for (const read of preparation.reads) {
+      const block = head.rowsNow(attempt.rowsRequest(read, prepared, blocks.length));
+      if (block === undefined || !attempt.admit(block.words) || !attempt.isSmall(prepared))
+        return undefined;
+      blocks.push([block]);
+    }
+    const fetchedMs = clock.monotonicMs();
+    const result = runHere(attempt, prepared, blocks);
+    return result && this.#finish(attempt, prepared, result, stats, startMs, fetchedMs);
+  }
+
+  /** Tells at little cost whether `soon` is worth waiting for a slot. */
+  isWorthTrying({ tenant, key, limits, startMs, policy }: Attempt): boolean {
+    const { queryable, clock } = this.#deps;
+    const restsUntilMs = this.#preparations.get(tenant, key, limits)?.restsUntilMs ?? -Infinity;
+    if (clock.monotonicMs() < restsUntilMs) return false;
+    return queryable.direct?.(tenant, startMs, policy) !== undefined;
+  }
+
+  /** Also prepares the query, reads from the disk, and uses a worker. It may reject with an OpError. */
+  async soon(attempt: Attempt, { budget, stats, inThread }: Waiting): Promise<Ran | undefined> {
+    const { clock } = this.#deps;
+    const startMs = clock.monotonicMs();
+    const found = await budget.run(this.#prepare(attempt));
+    if (found === undefined) return undefined;
+    const [preparation, made] = found;
+    // Series that have appeared since are later than the request, but samples may have moved to a block.
+    const head = this.#sourceFor(attempt, preparation)?.head;
+    if (head?.numbering !== made.numbering) return undefined;
+    const requests = preparation.reads.map((read, i) => attempt.rowsRequest(read, made, i));
+    const blocks = await head.rows(requests, budget, (words) => attempt.admit(words));
+    if (blocks === undefined) return this.#rest(attempt, preparation);
+    const fetchedMs = clock.monotonicMs();
+    if ("program" in made && attempt.isSmall(made)) {
+      const result = await inTurn(budget, () => runHere(attempt, made, blocks));
+      if (result) return this.#finish(attempt, made, result, stats, startMs, fetchedMs);
+    }
+    const { compiled, result, cpuMs } = await inThread({
+      kind: "program",
+      query: attempt.query,
+      program: "program" in made ? made.program : this.#uncompiled(attempt, made),
+      // Moving a block's bytes to the worker would take them from the cache.
+      run: attempt.runOver(blocks.map(withOwnBytes), Infinity),
+      cellsMax: WIDE.cells,
+      stop: newStopFlag(),
+    });
+    const prepared =
+      "program" in made ? made : await budget.run(this.#keep(attempt, preparation, made, compiled));
+    if (prepared === undefined || result === undefined) return undefined;
+    prepared.samples = result.decodedSamples;
+    const ran = this.#finish(attempt, prepared, result, stats, startMs, fetchedMs);
+    if (ran !== undefined) stats.cpuMs = cpuMs ?? 0;
+    return ran;
+  }
+
+  *#prepare(attempt: Attempt): Work<[Preparation, Prepared | Selected] | undefined> {
+    const { tenant, key, limits } = attempt;
+    let plan: QueryPlan | undefined;
+    let preparation = this.#preparations.get(tenant, key, limits);
+    if (preparation === undefined) {
+      const parsed = parsedQuery(attempt.query, limits);
+      plan = planQuery(parsed, this.#planOptions(attempt));
+      preparation = newPreparation(plan, attempt);
+      if (!isProgrammable(parsed, plan)) {
+        this.#preparations.set(tenant, key, { ...preparation, restsUntilMs: Infinity });
+        return undefined;
+      }
+    }
+    const source = this.#sourceFor(attempt, preparation);
+    if (source === undefined) return undefined;
+    const { prepared, isWide } = preparation;
+    if (prepared !== undefined) {
+      const { program } = prepared;
+      if (program.heldRows * attempt.steps > WIDE.cells || !attempt.mayHold(program, 0))
+        return undefined;
+      if (yield* isCurrent(attempt, preparation, prepared, source.head))
+        return [preparation, prepared];
+    }
+    plan ??= planQuery(parsedQuery(attempt.query, limits), this.#planOptions(attempt));
+    const selected = yield* this.#select(attempt, preparation, plan, source);
+    if (selected === undefined) {
+      if (isWide) return this.#rest(attempt, preparation);
+      // A wide query is prepared only when it comes again, so that a single one costs no more than before.
+      this.#preparations.set(tenant, key, { ...preparation, prepared: undefined, isWide: true });
+      return undefined;
+    }
+    if (!areFew(selected.sets)) return [preparation, selected];
+    const compiled = compileProgram(plan, selected.sets, attempt.isTyped);
+    const kept = yield* this.#keep(attempt, preparation, selected, compiled);
+    if (kept === undefined || kept.program.heldRows * attempt.steps > WIDE.cells) return undefined;
+    return [preparation, kept];
+  }
+
+  *#select(
+    attempt: Attempt,
+    { reads, isWide }: Preparation,
+    plan: QueryPlan,
+    source: DirectSource,
+  ): Work<Selected | undefined> {
+    const { numbering } = source.head;
+    const selected = { numbering, series: [], closed: [], sets: [] } as Building<Selected>;
+    let seriesMax = isWide ? WIDE.series : SMALL.series;
+    for (const [index, selector] of plan.selectors.entries()) {
+      const { matchers, labelsWanted } = withPairLabels(selector);
+      const minTimeMs = attempt.minTimeMs(reads[index]!);
+      const found = yield* source.select({ matchers, labelsWanted, minTimeMs, seriesMax });
+      if (found === undefined || hasLabelOf(found.labels, PAIR_LABELS)) return undefined;
+      seriesMax -= found.series.refs.length;
+      selected.series.push(found.series);
+      selected.closed.push(
+        this.#preparations.closedChunks(attempt.tenant, numbering, found.series),
+      );
+      const { symbolBytes, symbolOffsets, labelOffsets, labels } = found.labels;
+      selected.sets.push({ symbolBytes, symbolOffsets, labelOffsets, labels });
+    }
+    return selected;
+  }
+
+  *#keep(
+    attempt: Attempt,
+    preparation: Preparation,
+    { numbering, series, closed }: Selected,
+    compiled: Compiled | undefined,
+  ): Work<Prepared | undefined> {
+    if (compiled === undefined) return this.#rest(attempt, preparation);
+    const { program } = compiled;
+    const { labels, labelBytes } = yield* rowLabels(compiled);
+    const prepared = { numbering, program, series, closed, labels, labelBytes, samples: 0 };
+    this.#preparations.set(attempt.tenant, attempt.key, { ...preparation, prepared });
+    return prepared;
+  }
+
+  #rest({ tenant, key }: Attempt, preparation: Preparation): undefined {
+    this.#preparations.rest(tenant, key, preparation);
+    return undefined;
+  }
+
+  #sourceFor(attempt: Attempt, preparation: Preparation): DirectSource | undefined {
+    if (!attempt.isInRange(preparation)) return undefined;
+    const { tenant, policy } = attempt;
+    return this.#deps.queryable.direct?.(tenant, attempt.minTimeMs(preparation), policy);
+  }
+
+  /** A program is planned for the shortest range at time 0, so its reads are relative, and joined only if every range joins them. */
+  #planOptions({ stepMs, lookbackMs }: Attempt): QueryOptions {
+    const { defaultSubqueryStepMs: subqueryStepMs, delayedNameRemoval } = this.#options;
+    const endMs = Math.min(stepMs, 1);
+    return { startMs: 0, endMs, stepMs: endMs, lookbackMs, subqueryStepMs, delayedNameRemoval };
+  }
+
+  #uncompiled(attempt: Attempt, { sets }: Selected): Uncompiled {
+    return { options: { ...this.#planOptions(attempt), ...parseOptions(attempt.limits) }, sets };
+  }
+
+  #finish(
+    attempt: Attempt,
+    prepared: Prepared,
+    result: ProgramResult,
+    stats: QueryStats,
+    startMs: number,
+    fetchedMs: number,
+  ): Ran | undefined {
+    if (!attempt.mayHold(prepared.program, result.body.length + prepared.labelBytes))
+      return undefined;
+    attempt.report(stats, result);
+    stats.fetchMs = fetchedMs - startMs;
+    stats.cpuMs = stats.evaluationMs = this.#deps.clock.monotonicMs() - fetchedMs;
+    return { ...result, prepared };
+  }
+}
+
+type Building<Lists> = {
+  [Key in keyof Lists]: Lists[Key] extends readonly (infer Item)[] ? Item[] : Lists[Key];
+};
+
+function newPreparation({ selectors, options }: QueryPlan, { limits }: Attempt): Preparation {
+  const reads = selectors.map(({ minTimeMs, maxTimeMs, hints }) => ({
+    fromMs: minTimeMs,
+    toMs: maxTimeMs - options.endMs,
+    newestOnly: hints.newestOnly === true,
+  }));
+  const fromMs = reads.reduce((least, read) => Math.min(least, read.fromMs), 0);
+  return { limits, reads, fromMs, restsUntilMs: -Infinity, isWide: false };
+}
+
+function* isCurrent(
+  attempt: Attempt,
+  { reads }: Preparation,
+  prepared: Prepared,
+  head: DirectHead,
+): Work<boolean> {
+  if (prepared.numbering !== head.numbering) return false;
+  for (const [index, read] of reads.entries()) {
+    const request = attempt.rowsRequest(read, prepared, index);
+    if (!(yield* head.isComplete(request.series, request))) return false;
+  }
+  return true;
+}
+
+/** Whether the main thread may compile a program for them. */
+function areFew(sets: readonly SeriesLabels[]): boolean {
+  let [series, bytes] = [0, 0];
+  for (const { labelOffsets, labels, symbolOffsets } of sets) {
+    series += labelOffsets.length - 1;
+    if (series > SMALL.series) return false;
+    // A long value may be in the text of every result.
+    for (const symbol of labels) bytes += symbolOffsets[symbol + 1]! - symbolOffsets[symbol]!;
+  }
+  return bytes <= SMALL.inputBytes;
+}
+
+function runHere(
+  attempt: Attempt,
+  prepared: Prepared,
+  blocks: readonly (readonly RowBlock[])[],
+): ProgramResult | undefined {
+  const run = attempt.runOver(blocks, SMALL.samples);
+  const result = runProgram(attempt.query, prepared.program, run, 2 * SMALL.memoryBytes);
+  prepared.samples = result?.decodedSamples ?? Infinity;
+  return result;
+}
+
+/** Only a read of one block has its closed chunks cached. */
+function withOwnBytes(blocks: readonly RowBlock[]): readonly RowBlock[] {
+  if (blocks.length !== 1) return blocks;
+  return blocks.map(({ words, closed }) => ({ words, closed: closed.slice() }));
+}
