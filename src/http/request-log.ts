@@ -29,6 +29,7 @@ export interface RequestFailure {
 
 export function logRequest(logger: Logger, request: FastifyRequest, outcome: RequestOutcome): void {
   const { failure } = request;
+  if (failure === undefined && logger.dropsDebug === true) return;
   const fields: Record<string, unknown> = {
     method: request.method,
     path: pathOf(request.url).slice(0, TEXT_LENGTH_MAX),
