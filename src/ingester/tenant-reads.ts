@@ -3,7 +3,6 @@
  * both: which blocks are asked is settled in the tick in which the read of the head begins, and a trim waits for that read.
  */
 
-import type { DirectSource } from "../storage/direct-source.ts";
 import type { EncodedSeriesSet } from "../storage/encoded-series.ts";
 import {
   mergeSelected,
@@ -13,8 +12,6 @@ import {
 } from "../storage/merge-answers.ts";
 import type { LabelsRequest, SelectRequest, SeriesRequest } from "../storage/queryable.ts";
 import type { Block } from "../tsdb/block/block.ts";
-import { directSource } from "../tsdb/head/direct-head.ts";
-import type { IngesterMetrics } from "./metrics.ts";
 import type { Tenant } from "./tenants.ts";
 
 export async function selectFrom(
@@ -32,16 +29,6 @@ export async function selectFrom(
     head.select(wide),
   ]);
   return mergeSelected([...ofBlocks, ofHead], request);
-}
-
-/** Returns undefined if a block has samples from `minTimeMs` on. */
-export function directFrom(
-  { head, blocks }: Tenant,
-  minTimeMs: number,
-  metrics: IngesterMetrics,
-): DirectSource | undefined {
-  const hasBlocks = blocks.overlaps({ minTimeMs, maxTimeMs: Infinity }, () => true);
-  return hasBlocks ? undefined : directSource(head, metrics);
 }
 
 export async function labelNamesFrom(
