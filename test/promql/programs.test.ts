@@ -93,7 +93,8 @@ function compareScripts(files: readonly string[]): number {
       else {
         const { expr, startMs, endMs, stepMs } = command;
         count += Number(compare(storage, { expr, startMs, endMs, stepMs }));
-        if (stepMs === 0) compare(storage, { expr, startMs: startMs - 60_500, endMs, stepMs: 30_250 });
+        if (stepMs === 0)
+          compare(storage, { expr, startMs: startMs - 60_500, endMs, stepMs: 30_250 });
       }
     }
   }

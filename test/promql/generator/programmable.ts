@@ -24,8 +24,10 @@ export function programmableQuery(dice: Dice, depth = dice.between(0, 3)): strin
     () => `${dice.oneOf(SCALARS)} ${dice.oneOf(OPERATORS)} (${inner()})`,
     () => `(${inner()}) ${dice.oneOf(OPERATORS)} ${dice.oneOf(MATCHINGS)} (${inner()})`,
     () => `(${inner()}) ${dice.oneOf(OPERATORS)} on (job) group_left ${fold(inner(), "by (job)")}`,
-    () => `${fold(inner(), "by (le)")} ${dice.oneOf(OPERATORS)} on (le) group_right () (${inner()})`,
-    () => `(${inner()}) ${dice.oneOf(["and", "or", "unless"])} ${dice.oneOf(MATCHINGS)} (${inner()})`,
+    () =>
+      `${fold(inner(), "by (le)")} ${dice.oneOf(OPERATORS)} on (le) group_right () (${inner()})`,
+    () =>
+      `(${inner()}) ${dice.oneOf(["and", "or", "unless"])} ${dice.oneOf(MATCHINGS)} (${inner()})`,
     () => `(${inner()}) or vector(0)`,
     () => `-(${inner()})`,
     () => `histogram_quantile(${dice.oneOf([0, 0.5, 0.99])}, ${inner()})`,
