@@ -117,16 +117,20 @@ export class RowKernel {
   #bytes = new Uint8Array(this.#kernel.memory.buffer);
   #words = new Uint32Array(this.#kernel.memory.buffer);
   #doubles = new Float64Array(this.#kernel.memory.buffer);
+  /** The last view at each offset is kept, because a query's rows are equally long. Growth of the memory empties it. */
+  readonly #numberViews = new Map<number, Float64Array>();
+  readonly #flagViews = new Map<number, Uint8Array>();
   #heapAt = 0;
   #offered = 0;
 
   /** Adds a row to the group that begins at cell `at`. */
   fold(fold: number, rows: GroupRows, at: number, values: Float64Array, present: Uint8Array): void {
     // Series that come and go live for few of a long query's steps.
-    const isLong = present.length > LOOP_STEPS_MAX;
-    const end = isLong ? present.lastIndexOf(1) + 1 : present.length;
+    const { length } = present;
+    const hasMargin = length > LOOP_STEPS_MAX && (present[0]! & present[length - 1]!) === 0;
+    const end = hasMargin ? present.lastIndexOf(1) + 1 : length;
     const state = this.#at;
-    for (let from = isLong && end > 0 ? present.indexOf(1) : 0; from < end; from += ROW_STEPS) {
+    for (let from = hasMargin && end > 0 ? present.indexOf(1) : 0; from < end; from += ROW_STEPS) {
       const steps = Math.min(ROW_STEPS, end - from);
       this.#putGroups(rows, at + from, steps);
       this.#putNumbers(LEFT, values, from, steps);
@@ -268,13 +272,27 @@ export class RowKernel {
     const doubles = this.#doubles;
     const at = (this.#at + offset) >>> 3;
     if (count <= LOOP_STEPS_MAX) for (let s = 0; s < count; s++) row[from + s] = doubles[at + s]!;
-    else row.set(doubles.subarray(at, at + count), from);
+    else row.set(viewOf(this.#numberViews, doubles, at, count), from);
   }
 
   #takeFlags(offset: number, row: Uint8Array, from: number, count: number): void {
     const bytes = this.#bytes;
     const at = this.#at + offset;
     if (count <= LOOP_STEPS_MAX) for (let s = 0; s < count; s++) row[from + s] = bytes[at + s]!;
-    else row.set(bytes.subarray(at, at + count), from);
+    else row.set(viewOf(this.#flagViews, bytes, at, count), from);
   }
+}
+
+function viewOf<Row extends Float64Array | Uint8Array>(
+  views: Map<number, Row>,
+  memory: Row,
+  at: number,
+  count: number,
+): Row {
+  let view = views.get(at);
+  if (view?.length !== count) {
+    view = memory.subarray(at, at + count) as Row;
+    views.set(at, view);
+  }
+  return view;
 }
