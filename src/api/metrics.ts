@@ -1,4 +1,6 @@
-import { Counter, Histogram, type Registry } from "prom-client";
+import { Counter, type Registry } from "prom-client";
+import { FastHistogram, type HistogramSeries } from "../http/fast-histogram.ts";
+import { routeName } from "../http/route-names.ts";
 import { DURATION_BUCKETS } from "../query/metrics.ts";
 import { tenantLabels } from "../query/tenant-labels.ts";
 
@@ -9,13 +11,7 @@ export function queryApiMetrics(registry: Registry) {
   const tenants = tenantLabels(registry);
   return {
     tenants,
-    requestDuration: new Histogram({
-      name: "cortex_querier_request_duration_seconds",
-      help: "Time (in seconds) spent serving query API requests.",
-      labelNames: ["method", "route", "status_code", "ws"],
-      buckets: DURATION_BUCKETS,
-      registers,
-    }),
+    requestDuration: requestDurations(registry),
     queries: tenants.counter(
       new Counter({
         name: "cortex_query_frontend_queries_total",
@@ -39,4 +35,24 @@ export function queryApiMetrics(registry: Registry) {
       }),
     ),
   };
+}
+
+/** `url` is a route's pattern, so the series are few. */
+function requestDurations(
+  registry: Registry,
+): (method: string, url: string, status: number) => HistogramSeries {
+  const histogram = new FastHistogram(
+    {
+      name: "cortex_querier_request_duration_seconds",
+      help: "Time (in seconds) spent serving query API requests.",
+      labelNames: ["method", "route", "status_code", "ws"],
+      bounds: DURATION_BUCKETS,
+    },
+    registry,
+  );
+  const known = new Map<string, HistogramSeries>();
+  return (method, url, status) =>
+    known.getOrInsertComputed(`${method} ${status} ${url}`, () =>
+      histogram.series({ method, route: routeName(url), status_code: String(status), ws: "false" }),
+    );
 }

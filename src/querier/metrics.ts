@@ -1,5 +1,6 @@
 import { Counter, Gauge, Histogram, type Registry } from "prom-client";
 import type { QueryGate } from "../base/query-gate.ts";
+import { FastHistogram } from "../http/fast-histogram.ts";
 import { DURATION_BUCKETS, queryQueueMetrics } from "../query/metrics.ts";
 import type { QueryStats } from "../query/stats.ts";
 import { type TenantCounter, tenantLabels } from "../query/tenant-labels.ts";
@@ -16,16 +17,23 @@ export function querierMetrics(
   const tenants = tenantLabels(registry);
   const perUser = (name: string, help: string): TenantCounter =>
     tenants.counter(new Counter({ name, help, labelNames: ["user"], registers }));
-  return {
-    tenants,
-    ...queryQueueMetrics(registry),
-    stageDuration: new Histogram({
+  const stages = new FastHistogram(
+    {
       name: "muninn_querier_stage_duration_seconds",
       help: "Time (in seconds) that queries spent in each stage: queue, fetch, evaluation.",
       labelNames: ["stage"],
-      buckets: DURATION_BUCKETS,
-      registers,
-    }),
+      bounds: DURATION_BUCKETS,
+    },
+    registry,
+  );
+  return {
+    tenants,
+    ...queryQueueMetrics(registry),
+    stageDuration: {
+      queue: stages.series({ stage: "queue" }),
+      fetch: stages.series({ stage: "fetch" }),
+      evaluation: stages.series({ stage: "evaluation" }),
+    },
     preparedQueries: new Counter({
       name: "muninn_querier_prepared_queries_total",
       help: "Queries that ran as prepared programs over the head of this process, without rules.",
@@ -66,9 +74,9 @@ export function countQuery(
   metrics.samplesProcessed.inc(user, stats.decodedSamples);
   const workMs = stats.fetchMs + stats.evaluationMs;
   metrics.querySeconds.inc({ sharded: String(isSharded), user: tenant }, workMs / 1000);
-  metrics.stageDuration.observe({ stage: "queue" }, stats.queueMs / 1000);
-  metrics.stageDuration.observe({ stage: "fetch" }, stats.fetchMs / 1000);
-  metrics.stageDuration.observe({ stage: "evaluation" }, stats.evaluationMs / 1000);
+  metrics.stageDuration.queue.observe(stats.queueMs / 1000);
+  metrics.stageDuration.fetch.observe(stats.fetchMs / 1000);
+  metrics.stageDuration.evaluation.observe(stats.evaluationMs / 1000);
 }
 
 export type IngesterReadMetrics = ReturnType<typeof ingesterReadMetrics>;
