@@ -302,9 +302,9 @@ effect(["query_frontend.log_queries_longer_than"], "slow queries are logged", as
   await using muninn = await start();
   const query = "/prometheus/api/v1/query?query=vector(1)";
   muninn.slowClock.strideMs = 5;
-  await muninn.read(query);
+  // After such long steps the tenant waits for its turn, by a timer.
+  await during(muninn.slowClock, muninn.read(query));
   muninn.slowClock.strideMs = 6000;
-  // After such long steps the tenant rests, by a timer.
   await during(muninn.slowClock, muninn.read(query));
   assert.deepEqual(
     muninn.queries().map(({ level }) => level),
