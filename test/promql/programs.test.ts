@@ -146,9 +146,9 @@ test("a join with several descriptions of one target is no program, because the 
   const storage = new ScriptStorage();
   const target = { job: "a", instance: "b" };
   const info = (host_name: string) => ({ __name__: "target_info", ...target, host_name });
-  const question = { expr: "m * on (host_name) target_info", startMs: 1, endMs: 1, stepMs: 0 };
+  const question = { expr: "m * on (job, instance) target_info", startMs: 1, endMs: 1, stepMs: 0 };
   storage.load(1, [
-    { labels: { __name__: "m", host_name: "old" }, values: [1] },
+    { labels: { __name__: "m", ...target }, values: [1] },
     { labels: info("old"), values: [1] },
   ]);
   assert.ok(compare(storage, question));
