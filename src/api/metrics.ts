@@ -50,9 +50,14 @@ function requestDurations(
     },
     registry,
   );
-  const known = new Map<string, HistogramSeries>();
-  return (method, url, status) =>
-    known.getOrInsertComputed(`${method} ${status} ${url}`, () =>
-      histogram.series({ method, route: routeName(url), status_code: String(status), ws: "false" }),
-    );
+  const known = new Map<string, { method: string; status: number; series: HistogramSeries }[]>();
+  return (method, url, status) => {
+    let ofUrl = known.get(url);
+    if (ofUrl === undefined) known.set(url, (ofUrl = []));
+    for (const one of ofUrl) if (one.method === method && one.status === status) return one.series;
+    const labels = { method, route: routeName(url), status_code: String(status), ws: "false" };
+    const series = histogram.series(labels);
+    ofUrl.push({ method, status, series });
+    return series;
+  };
 }

@@ -7,25 +7,32 @@ import { type LabelPolicy, policyKey } from "../model/label-policy.ts";
 import type { QueryCaller } from "../rpc/calls/queries.ts";
 
 const HEADER_MAX_CHARACTERS = 200;
+const MAPPED_IPV4 = "::ffff:";
 
 export function callerOf({ ip, headers, caller, policy }: FastifyRequest): QueryCaller {
-  const text = (name: string): string =>
-    shortened(headers[name]?.toString() ?? "", HEADER_MAX_CHARACTERS);
-  // Grafana percent-encodes what is not ASCII.
-  const title = (name: string): string =>
-    shortened(unescape(headers[name]?.toString() ?? ""), HEADER_MAX_CHARACTERS);
   return {
-    clientAddress: ip.replace(/^::ffff:/, ""),
-    userAgent: text("user-agent"),
+    clientAddress: ip.startsWith(MAPPED_IPV4) ? ip.slice(MAPPED_IPV4.length) : ip,
+    userAgent: headerText(headers["user-agent"]),
     credential: caller?.name ?? "",
-    grafanaUser: text("x-grafana-user"),
-    dashboardUid: text("x-dashboard-uid"),
-    dashboardTitle: title("x-dashboard-title"),
-    panelId: text("x-panel-id"),
-    panelTitle: title("x-panel-title"),
+    grafanaUser: headerText(headers["x-grafana-user"]),
+    dashboardUid: headerText(headers["x-dashboard-uid"]),
+    dashboardTitle: titleText(headers["x-dashboard-title"]),
+    panelId: headerText(headers["x-panel-id"]),
+    panelTitle: titleText(headers["x-panel-title"]),
     // The first entry, a credential's or gateway's, permits at least what the whole policy does.
     policies: policy === undefined ? [] : [policyDigest(policy.slice(0, 1)), policyDigest(policy)],
   };
+}
+
+/** A whole header is no slice of another string, so it needs no copy. */
+function headerText(header: string | string[] | undefined): string {
+  const text = header === undefined ? "" : header.toString();
+  return text.length <= HEADER_MAX_CHARACTERS ? text : shortened(text, HEADER_MAX_CHARACTERS);
+}
+
+/** Grafana percent-encodes what is not ASCII. */
+function titleText(header: string | string[] | undefined): string {
+  return header === undefined ? "" : headerText(unescape(header.toString()));
 }
 
 export function policyDigest(policy: LabelPolicy): string {

@@ -57,27 +57,18 @@ export const QUERY_HISTORY_DEFAULTS: QueryHistoryOptions = {
 
 const ERROR_MAX_CHARACTERS = 500;
 
-const SUMS = [
-  "count",
-  "failedCount",
-  "wallMs",
-  "cpuMs",
-  "samples",
-  "chunkBytes",
-  "cachedSteps",
-  "askedSteps",
-] as const satisfies readonly (keyof QueryShape)[];
+type Totals = { -readonly [Key in keyof QueryShape]: QueryShape[Key] };
 
 export class QueryHistory {
   readonly #options: QueryHistoryOptions;
-  readonly #recent: LRUCache<number, KnownQuery>;
-  readonly #shapes: LRUCache<string, QueryShape>;
-  #count = 0;
+  /** The oldest comes first. */
+  #recent: KnownQuery[] = [];
+  #recentBytes = 0;
+  readonly #shapes: LRUCache<string, Totals>;
 
   constructor(options: Partial<QueryHistoryOptions> = {}) {
     this.#options = { ...QUERY_HISTORY_DEFAULTS, ...options };
-    const { recentMax, shapesMax, textsMaxBytes: maxSize } = this.#options;
-    this.#recent = new LRUCache({ max: recentMax, maxSize, sizeCalculation: sizeOf });
+    const { shapesMax, textsMaxBytes: maxSize } = this.#options;
     this.#shapes = new LRUCache({
       max: shapesMax,
       maxSize,
@@ -86,39 +77,73 @@ export class QueryHistory {
   }
 
   add(query: FinishedQuery): void {
-    const { request } = query;
-    const text = shortened(request.query, this.#options.textMaxCharacters);
+    const { tenant, caller, request, wallMs, cpuMs, samples, chunkBytes } = query;
+    const { cachedSteps, askedSteps } = query;
+    const { textMaxCharacters } = this.#options;
+    const isShortened = request.query.length > textMaxCharacters;
+    // The policies are part of it, so that a restricted team's totals say nothing of another's series.
+    // Joining copies the text: a slice of a request would keep the whole request in memory.
+    const whole = [tenant, caller.policies.join(), request.query].join("\n");
+    const key = isShortened ? idOf(whole) : whole;
+    const known = this.#shapes.get(key);
+    const text =
+      known?.last.request.query ??
+      (isShortened
+        ? shortened(request.query, textMaxCharacters)
+        : whole.slice(whole.length - request.query.length));
     const { startMs, endMs, stepMs } = request;
-    const error = query.error && shortened(query.error, ERROR_MAX_CHARACTERS);
-    const isShortened = text !== request.query;
-    const entry = {
-      ...query,
-      isShortened,
-      error,
+    const last: KnownQuery = {
+      tenant,
+      caller,
       request: { query: text, startMs, endMs, stepMs },
+      endedAtMs: query.endedAtMs,
+      wallMs,
+      cpuMs,
+      samples,
+      chunkBytes,
+      cachedSteps,
+      askedSteps,
+      error: query.error && shortened(query.error, ERROR_MAX_CHARACTERS),
+      isShortened,
     };
-    this.#recent.set(this.#count++, entry);
-    const shape = shapeOf(shapeId(query), entry);
-    const known = this.#shapes.get(shape.id);
-    this.#shapes.set(shape.id, known === undefined ? shape : sumOf(shape, known));
+    this.#addRecent(last);
+    if (known === undefined) {
+      this.#shapes.set(key, shapeOf(isShortened ? key : idOf(whole), last));
+      return;
+    }
+    const isResized = known.last.error !== last.error;
+    addTo(known, shapeOf(known.id, last));
+    known.last = last;
+    // The cache measures only a value that is new to it.
+    if (isResized) this.#shapes.set(key, { ...known });
+  }
+
+  #addRecent(query: KnownQuery): void {
+    const { recentMax, textsMaxBytes } = this.#options;
+    const recent = this.#recent;
+    recent.push(query);
+    this.#recentBytes += sizeOf(query);
+    while (recent.length > recentMax || this.#recentBytes > textsMaxBytes)
+      this.#recentBytes -= sizeOf(recent.shift()!);
   }
 
   /** Drops every query that read such a tenant, also beside others. */
   forget(isErased: (tenant: string) => boolean): void {
     const isOfErased = ({ tenant }: KnownQuery): boolean => tenantsOf(tenant).some(isErased);
-    for (const [key, query] of [...this.#recent.entries()])
-      if (isOfErased(query)) this.#recent.delete(key);
-    for (const { id, last } of this.shapes()) if (isOfErased(last)) this.#shapes.delete(id);
+    this.#recent = this.#recent.filter((query) => !isOfErased(query));
+    this.#recentBytes = this.#recent.reduce((sum, query) => sum + sizeOf(query), 0);
+    for (const [key, { last }] of [...this.#shapes.entries()])
+      if (isOfErased(last)) this.#shapes.delete(key);
   }
 
   /** Newest first. */
   recent(): KnownQuery[] {
-    return [...this.#recent.values()];
+    return this.#recent.toReversed();
   }
 
   /** Most recently run first. */
   shapes(): QueryShape[] {
-    return [...this.#shapes.values()];
+    return Array.from(this.#shapes.values(), (shape) => ({ ...shape }));
   }
 }
 
@@ -126,32 +151,41 @@ export class QueryHistory {
 export function mergedShapes(shapes: readonly QueryShape[]): QueryShape[] {
   const newestFirst = shapes.toSorted((a, b) => b.last.endedAtMs - a.last.endedAtMs);
   return Array.from(Map.groupBy(newestFirst, ({ id }) => id).values(), (group) =>
-    group.reduce(sumOf),
+    group.reduce((newer, older) => addTo({ ...newer }, older)),
   );
 }
 
 function shapeOf(id: string, last: KnownQuery): QueryShape {
   const { wallMs, cpuMs, samples, chunkBytes, cachedSteps, askedSteps } = last;
-  const cost = { wallMs, cpuMs, samples, chunkBytes, cachedSteps, askedSteps };
   return {
     id,
     last,
-    ...cost,
+    wallMs,
+    cpuMs,
+    samples,
+    chunkBytes,
+    cachedSteps,
+    askedSteps,
     count: 1,
     failedCount: last.error === undefined ? 0 : 1,
     slowestMs: wallMs,
   };
 }
 
-function sumOf(newer: QueryShape, older: QueryShape): QueryShape {
-  const sum = { ...newer, slowestMs: Math.max(newer.slowestMs, older.slowestMs) };
-  for (const name of SUMS) sum[name] += older[name];
-  return sum;
+function addTo(totals: Totals, more: QueryShape): QueryShape {
+  totals.count += more.count;
+  totals.failedCount += more.failedCount;
+  totals.wallMs += more.wallMs;
+  totals.cpuMs += more.cpuMs;
+  totals.samples += more.samples;
+  totals.chunkBytes += more.chunkBytes;
+  totals.cachedSteps += more.cachedSteps;
+  totals.askedSteps += more.askedSteps;
+  totals.slowestMs = Math.max(totals.slowestMs, more.slowestMs);
+  return totals;
 }
 
-/** With the policies, so that a restricted team's totals say nothing of another's series. */
-function shapeId({ tenant, caller, request }: FinishedQuery): string {
-  const text = `${tenant}\n${caller.policies.join()}\n${request.query}`;
+function idOf(text: string): string {
   return hash("sha256", text, "base64url").slice(0, 16);
 }
 

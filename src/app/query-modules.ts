@@ -40,7 +40,7 @@ import { withSidecarInvalidation } from "../query-frontend/cache/sidecar-invalid
 import { QueryFrontend } from "../query-frontend/frontend.ts";
 import { frontendCacheMetrics, shardingMetrics } from "../query-frontend/metrics.ts";
 import { SchedulerComponent } from "../query-frontend/scheduler/component.ts";
-import { incompleteness, outsideWarnings, planReads } from "../replication/completeness.ts";
+import { incompletenessOf, outsideWarnings } from "../replication/completeness.ts";
 import { extraAheadMs } from "../replication/write-quorums.ts";
 import { QuerierServer } from "../rpc/querier/server.ts";
 import { registerBackfillHint, registerConfigRoutes } from "../ruler/api/config-routes.ts";
@@ -355,8 +355,7 @@ function ownLossWarning(
   minTimeMs: number,
 ): string | undefined {
   if (!cluster.isSingleProcess) return bucketGate.warningFrom(minTimeMs);
-  const { view, retainedSinceMs } = rings.ingester;
-  return incompleteness(planReads(view, retainedSinceMs, minTimeMs), []);
+  return incompletenessOf(rings.ingester, minTimeMs);
 }
 
 /** undefined: nothing is kept. */

@@ -83,7 +83,7 @@ export class FastHistogram<Name extends string> {
   }
 
   #samplesOf({ labels, counts }: Entry<Name>): MetricSample[] {
-    const { name, bounds } = this.#options;
+    const { name, bounds, labelNames } = this.#options;
     const samples: MetricSample[] = [];
     let cumulative = 0;
     for (let index = 0; index <= bounds.length; index++) {
@@ -91,8 +91,8 @@ export class FastHistogram<Name extends string> {
       const le = bounds[index] ?? "+Inf";
       samples.push({ metricName: `${name}_bucket`, labels: { le, ...labels }, value: cumulative });
     }
-    // As in prom-client, a series shows only once it has been observed.
-    if (cumulative === 0) return [];
+    // As in prom-client, a series with labels shows only once it has been observed.
+    if (cumulative === 0 && labelNames.length > 0) return [];
     const sum = counts[bounds.length + 1] ?? 0;
     samples.push({ metricName: `${name}_sum`, labels, value: sum });
     samples.push({ metricName: `${name}_count`, labels, value: cumulative });

@@ -30,6 +30,7 @@ declare module "fastify" {
 }
 
 const HEADER = "X-Prom-Label-Policy";
+const HEADER_KEY = HEADER.toLowerCase();
 
 /** It finds "extra", or one of its letters percent-encoded. Other requests are spared a second parse. */
 const MAY_HAVE_FILTER = /extra|%(?:6[15]|7[248])/;
@@ -55,11 +56,18 @@ export function enforceLabelPolicies(app: FastifyInstance, tenancy: TenancyOptio
 
 /** Also for a request that was refused before its policy was read. */
 export function isRestricted({ policy, caller, headers }: FastifyRequest): boolean {
-  return (policy ?? caller?.selectors ?? headers[HEADER.toLowerCase()]) !== undefined;
+  return (policy ?? caller?.selectors ?? headers[HEADER_KEY]) !== undefined;
 }
 
 /** Each filter is an entry of its own, so nothing that a client adds can widen a gateway's. */
 function policyOf(request: FastifyRequest, tenancy: TenancyOptions): LabelPolicy {
+  const { caller, url, body, multipart, headers } = request;
+  const mayHaveUrl = MAY_HAVE_FILTER.test(url);
+  const mayHaveForm =
+    multipart !== undefined ||
+    (Buffer.isBuffer(body) && MAY_HAVE_FILTER.test(body.toString("latin1")));
+  const own = caller?.selectors === undefined ? [] : [caller.selectors];
+  if (!mayHaveUrl && !mayHaveForm && headers[HEADER_KEY] === undefined) return own;
   const limits = new MatcherLimits();
   const parse: Parse = (text, source) =>
     Array.from(
@@ -69,23 +77,20 @@ function policyOf(request: FastifyRequest, tenancy: TenancyOptions): LabelPolicy
         return matchers;
       },
     );
-  const { caller, url, body, multipart } = request;
-  const mayHaveForm =
-    multipart !== undefined ||
-    (Buffer.isBuffer(body) && MAY_HAVE_FILTER.test(body.toString("latin1")));
   return [
-    ...(caller?.selectors === undefined ? [] : [caller.selectors]),
+    ...own,
     ...headerLines(request).flatMap((line) => ofHeader(line, request, tenancy, parse)),
-    ...(MAY_HAVE_FILTER.test(url) ? ofParameters(urlParameters(request), parse) : []),
+    ...(mayHaveUrl ? ofParameters(urlParameters(request), parse) : []),
     ...(mayHaveForm ? ofParameters(bodyParameters(request), parse) : []),
   ];
 }
 
 /** `request.headers` has them joined. */
 function headerLines({ headers, raw: { rawHeaders } }: FastifyRequest): string[] {
-  const name = HEADER.toLowerCase();
-  if (headers[name] === undefined) return [];
-  return rawHeaders.filter((_, at) => at % 2 === 1 && rawHeaders[at - 1]?.toLowerCase() === name);
+  if (headers[HEADER_KEY] === undefined) return [];
+  return rawHeaders.filter(
+    (_, at) => at % 2 === 1 && rawHeaders[at - 1]?.toLowerCase() === HEADER_KEY,
+  );
 }
 
 /** Mimir's form: `TENANT:SELECTOR`, percent-encoded, several with commas. As there, a tenant without a selector is not restricted. */

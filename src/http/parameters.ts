@@ -11,6 +11,9 @@ export const PARAMETER_LENGTH_MAX = 2 ** 20;
  * The fields of a multipart form come last, also as there. Throws OpError "bad-data" beyond the limits.
  */
 export function requestParameters(request: FastifyRequest): URLSearchParams {
+  // A short form has no value that is too long.
+  if (isForm(request) && !request.url.includes("?") && isShort(request))
+    return bodyParameters(request);
   const fromUrl = urlParameters(request);
   for (const [name, value] of request.multipart ?? []) fromUrl.append(name, value);
   if (!isForm(request)) return request.multipart === undefined ? fromUrl : withinLength(fromUrl);
@@ -52,6 +55,10 @@ function withinLength(parameters: URLSearchParams): URLSearchParams {
 function isForm(request: FastifyRequest): boolean {
   const type = request.headers["content-type"] ?? "";
   return Buffer.isBuffer(request.body) && /^application\/x-www-form-urlencoded\b/i.test(type);
+}
+
+function isShort({ body }: FastifyRequest): boolean {
+  return (body as Buffer).length <= PARAMETER_LENGTH_MAX;
 }
 
 function queryOf(url: string): string {

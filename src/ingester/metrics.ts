@@ -1,4 +1,5 @@
 import { Counter, Gauge, Histogram, type Registry, Summary } from "prom-client";
+import { FastHistogram } from "../http/fast-histogram.ts";
 import type { IngesterInstanceLimits } from "./options.ts";
 
 /** What `collect` of the gauges reads when a scrape comes. */
@@ -27,7 +28,7 @@ export type IngesterMetrics = ReturnType<typeof ingesterMetrics>;
 export function ingesterMetrics(registry: Registry, gauges: () => IngesterGauges) {
   return {
     ...samplesMetrics([registry]),
-    ...queryMetrics([registry]),
+    ...queryMetrics(registry),
     ...tsdbMetrics([registry]),
     ...limitMetrics([registry], gauges),
     gauges: gaugeMetrics([registry], gauges),
@@ -120,19 +121,23 @@ function samplesMetrics(registers: Registry[]) {
   };
 }
 
-function queryMetrics(registers: Registry[]) {
+function queryMetrics(registry: Registry) {
+  const registers = [registry];
   return {
     queries: new Counter({
       name: "cortex_ingester_queries_total",
       help: "Selects and label queries served.",
       registers,
     }),
-    queriedSeries: new Histogram({
-      name: "cortex_ingester_queried_series",
-      help: "Series per select.",
-      buckets: [10, 80, 640, 5120, 40960, 327680, 2621440],
-      registers,
-    }),
+    queriedSeries: new FastHistogram(
+      {
+        name: "cortex_ingester_queried_series",
+        help: "Series per select.",
+        labelNames: [],
+        bounds: [10, 80, 640, 5120, 40960, 327680, 2621440],
+      },
+      registry,
+    ).series({}),
   };
 }
 

@@ -12,6 +12,8 @@ import { hasLabelOf } from "../storage/hidden-parts.ts";
 export const SMALL = {
   series: 1024,
   operators: 64,
+  /** A lookup of series takes about two steps for each matcher. */
+  lookupSteps: 24,
   /** A program spends far less on a series. This counts the rows of all its operators. */
   programRows: 4096,
   /** Series × steps, summed over the operators. */

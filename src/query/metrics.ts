@@ -1,5 +1,6 @@
-import { Counter, Gauge, Histogram, type Registry } from "prom-client";
+import { Counter, Gauge, type Registry } from "prom-client";
 import type { QueryGate } from "../base/query-gate.ts";
+import { FastHistogram } from "../http/fast-histogram.ts";
 import { tenantLabels } from "./tenant-labels.ts";
 import { shownTenant } from "./tenants.ts";
 
@@ -37,13 +38,15 @@ function newQueueMetrics(registry: Registry) {
     /** Gates counted in the queue length; parent queries have their own. */
     gates,
     queueDuration: tenants.histogram(
-      new Histogram({
-        name: "cortex_query_frontend_queue_duration_seconds",
-        help: "Time (in seconds) that queries spent in the queue.",
-        labelNames: ["user"],
-        buckets: DURATION_BUCKETS,
-        registers,
-      }),
+      new FastHistogram(
+        {
+          name: "cortex_query_frontend_queue_duration_seconds",
+          help: "Time (in seconds) that queries spent in the queue.",
+          labelNames: ["user"],
+          bounds: DURATION_BUCKETS,
+        },
+        registry,
+      ),
     ),
     discarded: tenants.counter(
       new Counter({

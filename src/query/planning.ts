@@ -97,7 +97,13 @@ export function evaluateLimits(limits: Limits, { samplesMax }: EvaluationOptions
   return { samplesMax, memoryBytesMax: limits.maxEstimatedMemoryConsumptionPerQueryBytes };
 }
 
+const SYNTAXES = new WeakMap<Limits, ParseOptions>();
+
 export function parseOptions(limits: Limits): ParseOptions {
+  return SYNTAXES.getOrInsertComputed(limits, syntaxOf);
+}
+
+function syntaxOf(limits: Limits): ParseOptions {
   return { experimentalFunctions: enabledExperiments(limits) };
 }
 

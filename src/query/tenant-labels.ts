@@ -1,5 +1,6 @@
 /** Bounds the `user` label of the read path's metrics, because any name can be queried. */
-import type { Counter, Histogram, LabelValues, Registry } from "prom-client";
+import type { Counter, LabelValues, Registry } from "prom-client";
+import type { FastHistogram, HistogramSeries } from "../http/fast-histogram.ts";
 import { isFederated, shownTenant } from "./tenants.ts";
 
 /** Names with a label of their own whose queries have found no series. */
@@ -35,17 +36,23 @@ export function tenantLabels(registry: Registry): TenantLabels {
 
 export class TenantLabels {
   readonly #known = new Map<string, Known>();
-  readonly #metrics: (Counter | Histogram)[] = [];
+  readonly #counters: Counter[] = [];
+  readonly #histograms: Map<string, HistogramSeries>[] = [];
   #emptyCount = 0;
 
   counter<Name extends string>(counter: Counter<Name>): TenantCounter<Name> {
-    this.#metrics.push(counter);
+    this.#counters.push(counter);
     return { inc: (labels, value) => counter.inc(this.#bounded(labels), value) };
   }
 
-  histogram(histogram: Histogram<"user">): TenantHistogram {
-    this.#metrics.push(histogram);
-    return { observe: (labels, value) => histogram.observe(this.#bounded(labels), value) };
+  histogram(histogram: FastHistogram<"user">): TenantHistogram {
+    const byUser = new Map<string, HistogramSeries>();
+    this.#histograms.push(byUser);
+    const seriesOf = (user: string): HistogramSeries => histogram.series({ user });
+    return {
+      observe: (labels, value) =>
+        byUser.getOrInsertComputed(this.#bounded(labels).user, seriesOf).observe(value),
+    };
   }
 
   /** A tenant with data always has its own label. Combinations of tenants are too many for that. */
@@ -69,13 +76,12 @@ export class TenantLabels {
       known.isActive = false;
     }
     if (this.#known.size === sizeBefore) return;
-    for (const metric of this.#metrics) {
-      for (const { labels } of (await metric.get()).values) {
-        const user = String(labels["user"]);
-        // A histogram goes with its sum, which has no `le`.
-        if ("le" in labels || user === OTHER_TENANTS || this.#known.has(user)) continue;
-        metric.remove(labels);
-      }
+    const isGone = (user: string): boolean => user !== OTHER_TENANTS && !this.#known.has(user);
+    for (const byUser of this.#histograms)
+      for (const [user, series] of byUser) if (isGone(user) && byUser.delete(user)) series.remove();
+    for (const counter of this.#counters) {
+      for (const { labels } of (await counter.get()).values)
+        if (isGone(String(labels["user"]))) counter.remove(labels);
     }
   }
 

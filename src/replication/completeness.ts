@@ -176,6 +176,23 @@ export function incompleteness(plan: ReadPlan, unread: Iterable<Member>): string
   );
 }
 
+const IS_EVER_INCOMPLETE = new WeakMap<RingView, boolean>();
+
+/** As `incompleteness`, for a read of every member that serves reads. A later start only drops gaps, so most views need one plan. */
+export function incompletenessOf(
+  ring: { readonly view: RingView; readonly retainedSinceMs: number },
+  minTimeMs: number,
+): string | undefined {
+  const { view } = ring;
+  if (!IS_EVER_INCOMPLETE.getOrInsertComputed(view, isEverIncomplete)) return undefined;
+  return incompleteness(planReads(view, ring.retainedSinceMs, minTimeMs), []);
+}
+
+function isEverIncomplete(view: RingView): boolean {
+  const { gaps, underReplicated: weak, missing } = planReads(view);
+  return gaps.some(({ cause }) => cause !== "unverified") || weak.length + missing.length > 0;
+}
+
 function lostGaps({ gaps }: ReadPlan): Gap[] {
   return gaps.filter(({ cause }) => cause === "lost" || cause === "unchecked");
 }
@@ -264,6 +281,21 @@ export function outsideWarnings(members: readonly Member[], query: QueryRange): 
     localBlocksWarning(members, query),
     missing && `samples may be missing: ${missing}`,
   ].filter((warning) => warning !== undefined);
+}
+
+const MAY_WARN_OUTSIDE = new WeakMap<readonly Member[], boolean>();
+
+/** Whether `outsideWarnings` has any for some tenant and time. */
+export function mayWarnOutside(members: readonly Member[]): boolean {
+  return MAY_WARN_OUTSIDE.getOrInsertComputed(members, hasOutsideWarning);
+}
+
+function hasOutsideWarning(members: readonly Member[]): boolean {
+  return (
+    nonMemberWarnings(members, -Infinity).length > 0 ||
+    members.some(({ instance }) => stateOf(instance).localBlocks !== undefined) ||
+    missingBlocksText(members, {}) !== undefined
+  );
 }
 
 /** Blocks in the default bucket of a former single process, when the cluster reads another bucket. */

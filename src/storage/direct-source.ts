@@ -56,7 +56,9 @@ export interface DirectHead {
   readonly numbering: number;
   /** Whether no other series has samples in the range. */
   isComplete(series: SelectedSeries, range: TimeRange): Work<boolean>;
-  /** Returns one block without waiting, or undefined: if the series may be incomplete, or need the disk, or as `rows` does. */
+  /** As `isComplete`, but false where that would take a lookup. */
+  isCompleteNow(request: RowsRequest): boolean;
+  /** Returns one block without waiting, or undefined: if it needs the disk, or as `rows` does. It cannot be moved to another thread. */
   rowsNow(request: RowsRequest): RowBlock | undefined;
   /** Gives the blocks of each request, or undefined if a chunk has histograms or a wrong checksum, or if `admit` returns false. */
   rows(

@@ -27,8 +27,10 @@ export interface Preparation {
   readonly fromMs: number;
   /** The query is not tried again before this monotonic time. */
   readonly restsUntilMs: number;
-  /** It has more series than the main thread prepares. */
+  /** Its series are too many, or too hard to find, for one step of the main thread. */
   readonly isWide: boolean;
+  /** The request that has found it to be wide has yet to be sent to the ordinary path. */
+  isDeferred: boolean;
   readonly prepared?: Prepared | undefined;
 }
 

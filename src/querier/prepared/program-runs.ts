@@ -1,8 +1,9 @@
 /** Prepares and runs programs. Every method may decline by giving undefined, and then leaves the query's stats as they were. */
 import type { Clock } from "../../base/clock.ts";
+import { OpError } from "../../base/errors.ts";
 import type { ProcessMemory } from "../../base/process-memory.ts";
 import { newStopFlag } from "../../base/stop-flag.ts";
-import { inTurn, type RequestBudget, type Work } from "../../base/work.ts";
+import { finish, inTurn, type RequestBudget, type Work } from "../../base/work.ts";
 import type { RowBlock } from "../../kernel/host/row-block.ts";
 import { PAIR_LABELS } from "../../model/replica-labels.ts";
 import { planQuery, type QueryOptions, type QueryPlan } from "../../promql/plan/plan.ts";
@@ -47,6 +48,12 @@ interface Selected extends Pick<Prepared, "numbering" | "series" | "closed"> {
   readonly sets: readonly SeriesLabels[];
 }
 
+interface Found {
+  readonly preparation: Preparation;
+  readonly made: Prepared | Selected;
+  readonly head: DirectHead;
+}
+
 export class ProgramRuns {
   readonly #options: QuerierOptions;
   readonly #deps: ProgramRunsDependencies;
@@ -58,16 +65,14 @@ export class ProgramRuns {
     this.#preparations = new Preparations(dependencies.clock, dependencies.memory);
   }
 
-  /** Runs a small program that is prepared and has all that it needs in memory. */
+  /** Runs a small program that has all that it needs in memory, and first prepares it if need be. */
   now(attempt: Attempt, stats: QueryStats): Ran | undefined {
     const { clock } = this.#deps;
-    const preparation = this.#preparations.get(attempt.tenant, attempt.key, attempt.limits);
-    const prepared = preparation?.prepared;
-    if (preparation === undefined || prepared === undefined || !attempt.isSmall(prepared))
-      return undefined;
     const startMs = clock.monotonicMs();
-    const head = this.#sourceFor(attempt, preparation)?.head;
-    if (head?.numbering !== prepared.numbering) return undefined;
+    const found = this.#readyNow(attempt);
+    if (found === undefined) return undefined;
+    const { preparation, made: prepared, head } = found;
+    if (!("program" in prepared) || !attempt.isSmall(prepared)) return undefined;
     const blocks: RowBlock[][] = [];
     for (const read of preparation.reads) {
       const block = head.rowsNow(attempt.rowsRequest(read, prepared, blocks.length));
@@ -80,11 +85,35 @@ export class ProgramRuns {
     return result && this.#finish(attempt, prepared, result, stats, startMs, fetchedMs);
   }
 
+  #readyNow(attempt: Attempt): Found | undefined {
+    const preparation = this.#preparations.get(attempt.tenant, attempt.key, attempt.limits);
+    const made = preparation?.prepared;
+    if (preparation !== undefined && made !== undefined) {
+      const head = attempt.isSmall(made) ? this.#sourceFor(attempt, preparation)?.head : undefined;
+      if (head === undefined) return undefined;
+      if (isCurrentNow(attempt, preparation, made, head)) return { preparation, made, head };
+    }
+    if (preparation?.isWide === true || !this.#mayPrepare(attempt, preparation)) return undefined;
+    try {
+      return finish(this.#prepare(attempt, true));
+    } catch (error) {
+      // The ordinary path meets the same error, and words it.
+      if (error instanceof OpError) return undefined;
+      throw error;
+    }
+  }
+
   /** Tells at little cost whether `soon` is worth waiting for a slot. */
-  isWorthTrying({ tenant, key, limits, startMs, policy }: Attempt): boolean {
+  isWorthTrying(attempt: Attempt): boolean {
+    const preparation = this.#preparations.get(attempt.tenant, attempt.key, attempt.limits);
+    if (preparation?.isDeferred !== true) return this.#mayPrepare(attempt, preparation);
+    preparation.isDeferred = false;
+    return false;
+  }
+
+  #mayPrepare({ tenant, startMs, policy }: Attempt, known: Preparation | undefined): boolean {
     const { queryable, clock } = this.#deps;
-    const restsUntilMs = this.#preparations.get(tenant, key, limits)?.restsUntilMs ?? -Infinity;
-    if (clock.monotonicMs() < restsUntilMs) return false;
+    if (known !== undefined && clock.monotonicMs() < known.restsUntilMs) return false;
     return queryable.direct?.(tenant, startMs, policy) !== undefined;
   }
 
@@ -92,9 +121,9 @@ export class ProgramRuns {
   async soon(attempt: Attempt, { budget, stats, inThread }: Waiting): Promise<Ran | undefined> {
     const { clock } = this.#deps;
     const startMs = clock.monotonicMs();
-    const found = await budget.run(this.#prepare(attempt));
+    const found = await budget.run(this.#prepare(attempt, false));
     if (found === undefined) return undefined;
-    const [preparation, made] = found;
+    const { preparation, made } = found;
     // Series that have appeared since are later than the request, but samples may have moved to a block.
     const head = this.#sourceFor(attempt, preparation)?.head;
     if (head?.numbering !== made.numbering) return undefined;
@@ -124,7 +153,8 @@ export class ProgramRuns {
     return ran;
   }
 
-  *#prepare(attempt: Attempt): Work<[Preparation, Prepared | Selected] | undefined> {
+  /** It takes one step unless the query is known to be wide. After a first try, the same request may still call `soon`. */
+  *#prepare(attempt: Attempt, isFirstTry: boolean): Work<Found | undefined> {
     const { tenant, key, limits } = attempt;
     let plan: QueryPlan | undefined;
     let preparation = this.#preparations.get(tenant, key, limits);
@@ -139,27 +169,30 @@ export class ProgramRuns {
     }
     const source = this.#sourceFor(attempt, preparation);
     if (source === undefined) return undefined;
+    const { head } = source;
     const { prepared, isWide } = preparation;
     if (prepared !== undefined) {
       const { program } = prepared;
       if (program.heldRows * attempt.steps > WIDE.cells || !attempt.mayHold(program, 0))
         return undefined;
-      if (yield* isCurrent(attempt, preparation, prepared, source.head))
-        return [preparation, prepared];
+      const check = isCurrent(attempt, preparation, prepared, head);
+      if (isWide ? yield* check : briefly(check)) return { preparation, made: prepared, head };
     }
     plan ??= planQuery(parsedQuery(attempt.query, limits), this.#planOptions(attempt));
-    const selected = yield* this.#select(attempt, preparation, plan, source);
-    if (selected === undefined) {
-      if (isWide) return this.#rest(attempt, preparation);
+    const lookup = this.#select(attempt, preparation, plan, source);
+    const selected = isWide ? yield* lookup : briefly(lookup);
+    if (selected === undefined && isWide) return this.#rest(attempt, preparation);
+    if (selected === undefined || !(isWide || areFew(selected.sets))) {
       // A wide query is prepared only when it comes again, so that a single one costs no more than before.
-      this.#preparations.set(tenant, key, { ...preparation, prepared: undefined, isWide: true });
+      const wide = { ...preparation, prepared: undefined, isWide: true, isDeferred: isFirstTry };
+      this.#preparations.set(tenant, key, wide);
       return undefined;
     }
-    if (!areFew(selected.sets)) return [preparation, selected];
+    if (isWide && !areFew(selected.sets)) return { preparation, made: selected, head };
     const compiled = compileProgram(plan, selected.sets, attempt.isTyped);
-    const kept = yield* this.#keep(attempt, preparation, selected, compiled);
-    if (kept === undefined || kept.program.heldRows * attempt.steps > WIDE.cells) return undefined;
-    return [preparation, kept];
+    const made = yield* this.#keep(attempt, preparation, selected, compiled);
+    if (made === undefined || made.program.heldRows * attempt.steps > WIDE.cells) return undefined;
+    return { preparation, made, head };
   }
 
   *#select(
@@ -251,7 +284,29 @@ function newPreparation({ selectors, options }: QueryPlan, { limits }: Attempt):
     newestOnly: hints.newestOnly === true,
   }));
   const fromMs = reads.reduce((least, read) => Math.min(least, read.fromMs), 0);
-  return { limits, reads, fromMs, restsUntilMs: -Infinity, isWide: false };
+  return { limits, reads, fromMs, restsUntilMs: -Infinity, isWide: false, isDeferred: false };
+}
+
+/** Does a lookup without a pause, and gives it up once it is too long for that. So finding out that a query is wide costs little. */
+function briefly<Result>(lookup: Work<Result>): Result | undefined {
+  for (let steps = 0, bytes = 0; steps < SMALL.lookupSteps && bytes <= SMALL.memoryBytes; steps++) {
+    const step = lookup.next();
+    if (step.done === true) return step.value;
+    bytes += step.value ?? 0;
+  }
+  return undefined;
+}
+
+function isCurrentNow(
+  attempt: Attempt,
+  { reads }: Preparation,
+  prepared: Prepared,
+  head: DirectHead,
+): boolean {
+  if (prepared.numbering !== head.numbering) return false;
+  for (let index = 0; index < reads.length; index++)
+    if (!head.isCompleteNow(attempt.rowsRequest(reads[index]!, prepared, index))) return false;
+  return true;
 }
 
 function* isCurrent(

@@ -1,5 +1,6 @@
 /** Reads a head by the refs that a prepared query has kept. */
-import type { Counter, Histogram } from "prom-client";
+import { Buffer } from "node:buffer";
+import type { Counter } from "prom-client";
 import type { TimeRange } from "../../base/time-range.ts";
 import { inSteps, inTurn, type RequestBudget, type Work } from "../../base/work.ts";
 import { damagedRecords } from "../../kernel/host/crc32c.ts";
@@ -28,7 +29,7 @@ import { selectRefs } from "./select-refs.ts";
 
 interface ReadMetrics {
   readonly queries: Pick<Counter, "inc">;
-  readonly queriedSeries: Pick<Histogram, "observe">;
+  readonly queriedSeries: { observe(series: number): void };
 }
 
 /** One step looks at this many series. */
@@ -98,13 +99,21 @@ class RefReader implements DirectSource, DirectHead {
     return areIdle;
   }
 
+  isCompleteNow(request: RowsRequest): boolean {
+    const { series } = request;
+    const { idleRefs } = series;
+    if (idleRefs.length > STEP_REFS || !this.#hasNoNewSeries(series)) return false;
+    return idleRefs.length === 0 || this.#areIdle(idleRefs, request);
+  }
+
   rowsNow(request: RowsRequest): RowBlock | undefined {
     const { series, newestOnly, closed } = request;
-    const { refs, idleRefs } = series;
-    if (idleRefs.length > STEP_REFS || !this.#hasNoNewSeries(series)) return undefined;
-    if (idleRefs.length > 0 && !this.#areIdle(idleRefs, request)) return undefined;
-    const words = this.#reader.collectRows(refs, request, newestOnly)?.slice();
-    if (words === undefined || blockField(words, BLOCK_ROWS) < refs.length) return undefined;
+    const view = this.#reader.collectRows(series.refs, request, newestOnly);
+    if (view === undefined || blockField(view, BLOCK_ROWS) < series.refs.length) return undefined;
+    // Node's pool spares a small block a buffer of its own.
+    const { buffer, byteOffset } = Buffer.allocUnsafe(view.byteLength);
+    const words = new Uint32Array(buffer, byteOffset, view.length);
+    words.set(view);
     const block = withClosedChunks(words, undefined) ?? withClosedChunks(words, closed.get());
     if (block !== undefined) this.#count(blockField(words, BLOCK_SERIES));
     return block;
