@@ -7,7 +7,7 @@
  *   --seed=N      of the soaks (default 1)
  *   --no-peers    Muninn only; by default each peer that is installed is measured in the same run
  *   --without=P   leave out one peer, such as Prometheus
- *   --baseline=D  a built checkout of another revision, which `start`, `memory`, `history` and the isolation programs measure too
+ *   --baseline=D  a built checkout of another revision, which `start`, `memory`, `history`, `wide-queries`, `small-rules` and the isolation programs measure too
  *   --cortex=P    the path of a Cortex program, the peer of `three-replicas`
  *   --write       put the figures into docs/guarantees/performance.md
  *
@@ -69,12 +69,14 @@ import { senders } from "./programs/senders.ts";
 import { shards } from "./programs/shards.ts";
 import { smallDay } from "./programs/small-day.ts";
 import { smallQueries } from "./programs/small-queries.ts";
+import { smallRules } from "./programs/small-rules.ts";
 import { soaks } from "./programs/soak.ts";
 import { start } from "./programs/start.ts";
 import { storeGateway } from "./programs/store-gateway.ts";
 import { threeReplicas } from "./programs/three-replicas.ts";
 import { tightCuts } from "./programs/tight-cuts.ts";
 import { walSync } from "./programs/wal-sync.ts";
+import { wideQueries } from "./programs/wide-queries.ts";
 import { writeLatencyUnderQuery } from "./programs/write-latency.ts";
 import { cortexOf } from "./servers/cortex.ts";
 import { MUNINN, PEERS } from "./servers/kinds.ts";
@@ -109,6 +111,7 @@ const PROGRAMS = [
   query24h,
   queries,
   smallQueries,
+  wideQueries,
   manySeries,
   manySeriesMillion,
   manySeriesReplicas,
@@ -132,6 +135,7 @@ const PROGRAMS = [
   shards,
   ...HISTORY_PROGRAMS,
   rules,
+  smallRules,
   ruleGroups,
   noRules,
   blocks,

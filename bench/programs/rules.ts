@@ -8,7 +8,7 @@ import { timesPeers } from "../figure.ts";
 import { buildLoad } from "../loadgen/load.ts";
 import { send } from "../loadgen/sender.ts";
 import { LATENCY_BOUNDS } from "../loadgen/value.ts";
-import { MUNINN, withPrometheusOnly } from "../servers/kinds.ts";
+import { withPrometheusOnly } from "../servers/kinds.ts";
 import { Server } from "../servers/server.ts";
 import { expectSeries } from "./checks.ts";
 import { type BenchContext, type BenchProgram, scaled } from "./program.ts";
@@ -73,8 +73,8 @@ export const rules: BenchProgram = {
   },
 };
 
-async function install(server: Server, group: object): Promise<void> {
-  if (server.kind === MUNINN) {
+export async function install(server: Server, group: object): Promise<void> {
+  if (server.kind.tenant !== undefined) {
     const response = await fetch(`${server.url}/prometheus/config/v1/rules/bench`, {
       method: "POST",
       headers: { "x-scope-orgid": server.kind.tenant ?? "" },
@@ -89,7 +89,7 @@ async function install(server: Server, group: object): Promise<void> {
 }
 
 /** Both servers change a group's `lastEvaluation` when an evaluation ends. */
-async function afterEvaluations(
+export async function afterEvaluations(
   server: Server,
   count: number,
   since: GroupStatus | undefined,

@@ -8,8 +8,8 @@ export interface Panel {
   readonly query: (of: (label: string) => string) => string;
 }
 
-const graph = (id: string, query: Panel["query"]): Panel => ({ id, query, isRange: true });
-const instant = (id: string, query: Panel["query"]): Panel => ({ id, query, isRange: false });
+export const graph = (id: string, query: Panel["query"]): Panel => ({ id, query, isRange: true });
+export const instant = (id: string, query: Panel["query"]): Panel => ({ id, query, isRange: false });
 
 export const SMALL_PANELS: readonly Panel[] = [
   graph("modes", (of) => `sum by (mode) (rate(node_cpu_seconds_total{${of("instance")}}[5m]))`),
