@@ -27,7 +27,7 @@ const PANELS: readonly Panel[] = [
   graph(
     "join",
     () =>
-      `sum(${BUCKETS} / ignoring (le) group_left rate(http_request_duration_seconds_count[5m]))`,
+      `sum(${BUCKETS} / ignoring (le) group_left () (rate(http_request_duration_seconds_count[5m]) + 1))`,
   ),
   graph("all", () => 'max by (instance) ({__name__=~".+"})'),
 ];
