@@ -6,6 +6,7 @@ import { freeingColumns } from "../promql/engine/job-columns.ts";
 import { dropPieces, isKeptInPieces, keepInPieces } from "../promql/engine/kept-arrays.ts";
 import runQuery, { type QueryJob } from "../promql/engine/worker.ts";
 import { xxhashLoaded } from "../promql/engine/xxhash64.ts";
+import { takeDroppedKernel } from "../promql/prepared/run.ts";
 import { transferList } from "../storage/encoded-series.ts";
 import { collectGarbage, collectLargeGarbage } from "../sys/collect-garbage.ts";
 import { saveCompiledModules } from "../sys/compile-cache.ts";
@@ -25,7 +26,7 @@ saveCompiledModules();
 
 /** An idle thread's memory is in no budget. */
 const KERNEL_BYTES_KEPT = Math.min(64 * 2 ** 20, memoryBytes() / 32);
-const PROGRAM_BYTES_KEPT = KERNEL_BYTES_KEPT / 8;
+const PROGRAM_BYTES_KEPT = KERNEL_BYTES_KEPT / 4;
 const LARGE_BYTES = memoryBytes() / 64;
 /** glibc maps a block of more than 32 MiB by itself, and with little memory one of 128 KiB (decision 9). */
 const PIECE_BYTES = (memoryBytes() < 2 ** 30 ? 1 : 33) * 2 ** 20;
@@ -35,7 +36,7 @@ type Job = (QueryJob | ProgramJob | ReadJob | SeriesJob) & { readonly memory?: M
 export default async function run(job: Job): Promise<unknown> {
   await xxhashLoaded;
   const result = runJob(job);
-  const wasLarge = isKeptInPieces();
+  const wasLarge = takeDroppedKernel() || isKeptInPieces();
   dropPieces();
   collectLargeGarbage();
   // Buffers are freed in the background, and a second collection waits for that: the next query gets this one's reservation at once.

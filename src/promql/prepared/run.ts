@@ -22,6 +22,14 @@ const NO_INFOS: readonly string[] = [];
 
 /** Each thread has one. */
 let kept: ProgramKernel | undefined;
+let hasDropped = false;
+
+/** Whether a kernel was dropped since the last call. Only a major collection frees its memory, which V8's statistics do not show. */
+export function takeDroppedKernel(): boolean {
+  const had = hasDropped;
+  hasDropped = false;
+  return had;
+}
 
 /** Returns undefined if a chunk is malformed, or if there are too many samples. A kernel that has outgrown `keptBytesMax` is dropped. */
 export function runProgram(
@@ -33,8 +41,10 @@ export function runProgram(
   const kernel = kept ?? new ProgramKernel();
   // It stays dropped if the run throws.
   kept = undefined;
+  hasDropped = true;
   const output = kernel.run(program.code, run);
-  if (kernel.memoryBytes <= keptBytesMax) kept = kernel;
+  hasDropped = kernel.memoryBytes > keptBytesMax;
+  if (!hasDropped) kept = kernel;
   if (output === undefined) return undefined;
   const { bytes, words, decodedSamples, cells } = output;
   if (run.isTyped) return { body: bytes.slice(), infos: NO_INFOS, decodedSamples, cells };
