@@ -47,8 +47,9 @@ export interface RowsRequest extends TimeRange {
 
 /** The caller keeps the closed chunks that its last read of these series took from the disk. */
 export interface ClosedChunksStore {
-  get(): ClosedChunks | undefined;
-  set(chunks: ClosedChunks): void;
+  get(block: number): ClosedChunks | undefined;
+  /** `readBytes` are the chunks of all blocks. It returns false if they are too many to keep. */
+  set(block: number, chunks: ClosedChunks, readBytes: number): boolean;
 }
 
 export interface DirectHead {

@@ -6,6 +6,8 @@ export interface RowBlock {
   readonly words: Uint32Array;
   /** The table's offsets place these bytes behind `words`. */
   readonly closed: Uint8Array;
+  /** A cache has those bytes too. */
+  readonly isShared?: boolean;
 }
 
 /** Closed chunks never change, so a later block may take them from here. */

@@ -10,7 +10,6 @@ import type { Limits } from "../../model/limits.ts";
 import { unpackedBytes, unpackVector } from "../../promql/engine/result-vector.ts";
 import type { Compiled, Program } from "../../promql/prepared/compile.ts";
 import type { ClosedChunksStore, SelectedSeries } from "../../storage/direct-source.ts";
-import { SMALL } from "../small-evaluations.ts";
 
 export interface ProgramRead {
   /** It reads from so long after the first step until so long after the last. */
@@ -51,7 +50,7 @@ export interface Prepared {
 const SIZE_MAX_BYTES = 64 * 2 ** 20;
 /** Of the process's memory, if that is less. */
 const MEMORY_SHARE = 1 / 64;
-/** Of the cache, for one program. */
+/** Of the cache, for one program, and for the closed chunks of one read. */
 const PROGRAM_SHARE = 1 / 8;
 /** A query that its series rule out is left alone for so long. */
 const REST_MS = 60_000;
@@ -94,6 +93,7 @@ export class Preparations {
       this.#cache,
       tenant,
       `${numbering} ${refs.length} ${refs[0]} ${refs.at(-1)}`,
+      this.#programBytesMax,
     );
   }
 }
@@ -102,22 +102,29 @@ class KeptChunks implements ClosedChunksStore {
   readonly #cache: FairCache<Preparation | ClosedChunks>;
   readonly #tenant: string;
   readonly #key: string;
+  readonly #readBytesMax: number;
 
-  constructor(cache: FairCache<Preparation | ClosedChunks>, tenant: string, key: string) {
+  constructor(cache: FairCache<Preparation | ClosedChunks>, tenant: string, key: string, readBytesMax: number) {
+    this.#readBytesMax = readBytesMax;
     this.#cache = cache;
     // The name may be a slice of a long header.
     this.#tenant = Buffer.from(tenant).toString();
     this.#key = key;
   }
 
-  get(): ClosedChunks | undefined {
-    return this.#cache.get(this.#tenant, this.#key) as ClosedChunks | undefined;
+  get(block: number): ClosedChunks | undefined {
+    return this.#cache.get(this.#tenant, this.#keyOf(block)) as ClosedChunks | undefined;
   }
 
-  set(chunks: ClosedChunks): void {
-    if (chunks.data.length > 2 * SMALL.inputBytes) return;
+  set(block: number, chunks: ClosedChunks, readBytes: number): boolean {
+    if (readBytes > this.#readBytesMax) return false;
     const sizeBytes = OBJECT_BYTES.chunks + chunks.data.length + 3 * chunks.files.byteLength;
-    this.#cache.set(this.#tenant, this.#key, chunks, sizeBytes);
+    this.#cache.set(this.#tenant, this.#keyOf(block), chunks, sizeBytes);
+    return true;
+  }
+
+  #keyOf(block: number): string {
+    return block === 0 ? this.#key : `${this.#key} ${block}`;
   }
 }
 

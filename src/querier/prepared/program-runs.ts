@@ -346,8 +346,9 @@ function runHere(
   return result;
 }
 
-/** Only a read of one block has its closed chunks cached. */
 function withOwnBytes(blocks: readonly RowBlock[]): readonly RowBlock[] {
-  if (blocks.length !== 1) return blocks;
-  return blocks.map(({ words, closed }) => ({ words, closed: closed.slice() }));
+  return blocks.map(({ words, closed, isShared }) => ({
+    words,
+    closed: isShared === true ? closed.slice() : closed,
+  }));
 }

@@ -12,7 +12,7 @@ import {
   type RowBlock,
   withClosedChunks,
 } from "../../kernel/host/row-block.ts";
-import { BLOCK_ROWS, BLOCK_SERIES } from "../../kernel/layout/program.ts";
+import { BLOCK_CHUNK_BYTES, BLOCK_ROWS, BLOCK_SERIES } from "../../kernel/layout/program.ts";
 import { compileInSteps } from "../../model/compiled-matcher.ts";
 import type { Matcher } from "../../model/matchers.ts";
 import type {
@@ -34,6 +34,8 @@ interface ReadMetrics {
 
 /** One step looks at this many series. */
 const STEP_REFS = 8192;
+/** Blocks end at multiples of this, so that each run finds the closed chunks that the last one has kept. */
+const BLOCK_REFS = 1024;
 
 const known = new WeakMap<HeadReader, DirectSource>();
 let numberings = 0;
@@ -114,7 +116,7 @@ class RefReader implements DirectSource, DirectHead {
     const { buffer, byteOffset } = Buffer.allocUnsafe(view.byteLength);
     const words = new Uint32Array(buffer, byteOffset, view.length);
     words.set(view);
-    const block = withClosedChunks(words, undefined) ?? withClosedChunks(words, closed.get());
+    const block = withClosedChunks(words, undefined) ?? withClosedChunks(words, closed.get(0));
     if (block !== undefined) this.#count(blockField(words, BLOCK_SERIES));
     return block;
   }
@@ -143,18 +145,20 @@ class RefReader implements DirectSource, DirectHead {
   ): Promise<RowBlock[] | undefined> {
     const collected = await budget.run(this.#collect(request, admit));
     if (collected === undefined) return undefined;
-    const kept = collected.length === 1 ? request.closed : undefined;
+    const kept = request.closed;
+    const bytes = collected.reduce((sum, words) => sum + blockField(words, BLOCK_CHUNK_BYTES), 0);
     const blocks: RowBlock[] = [];
     let series = 0;
-    for (const words of collected) {
-      let block = withClosedChunks(words, kept?.get());
+    for (const [index, words] of collected.entries()) {
+      let block = withClosedChunks(words, kept.get(index));
+      let isShared = true;
       if (block === undefined) {
         const closed = await this.#readClosed(words, budget);
         if (closed === undefined) return undefined;
-        kept?.set(closed);
+        isShared = kept.set(index, closed, bytes);
         block = withClosedChunks(words, closed)!;
       }
-      blocks.push(block);
+      blocks.push({ ...block, isShared });
       series += blockField(words, BLOCK_SERIES);
     }
     this.#count(series);
@@ -168,7 +172,8 @@ class RefReader implements DirectSource, DirectHead {
     const { refs } = request.series;
     const blocks: Uint32Array[] = [];
     for (let from = 0; from < refs.length;) {
-      const words = this.#reader.collectRows(refs.subarray(from), request, request.newestOnly);
+      const some = refs.subarray(from, from + BLOCK_REFS - (from % BLOCK_REFS));
+      const words = this.#reader.collectRows(some, request, request.newestOnly);
       if (words === undefined || !admit(words)) return undefined;
       blocks.push(words.slice());
       from += blockField(words, BLOCK_ROWS);
