@@ -98,9 +98,10 @@ export async function push(url: string, times: readonly number[]): Promise<void>
   assert.equal(answer.statusCode, 200, answer.text);
 }
 
+/** A subquery needs a query thread, however small it is. */
 export async function assertSum(url: string, timeMs: number, sum: number): Promise<void> {
   const answer = await new Api(`${url}/prometheus`, "team-a").instant(
-    "sum_over_time(installed[7d])",
+    "last_over_time(sum_over_time(installed[7d])[1ms:1ms])",
     timeMs,
   );
   assert.deepEqual(answer.result, [{ metric: {}, value: [timeMs / 1000, String(sum)] }]);
