@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { QueryThreads } from "../../src/querier/query-threads.ts";
+import { QueryQueue } from "../../src/query/queue.ts";
 import { oneThread } from "../lifecycle/one-thread.ts";
 import { programmableQuery } from "../promql/generator/programmable.ts";
 import { Dice } from "../sim/dice.ts";
@@ -146,6 +147,22 @@ test("a prepared query sees each series that comes after it [slow]", async () =>
   await expect('sum(m{job="b"})', 2, true);
   await add({ job: "b", prometheus_replica: "r1" }, 2);
   await expect('sum(m{job="b"})', 2, false);
+});
+
+test("a new small query takes no slot in the queue, and one with a long lookup is prepared when it comes again [slow]", async (t) => {
+  using _ = oneThread();
+  const site = await startPrepared();
+  const nowMs = site.clock.nowMs();
+  await site.write("a", [[{ __name__: "m", job: "a" }, [{ timestampMs: nowMs, value: 1 }]]]);
+  await site.ask("a", { query: "up" });
+  const queued = t.mock.method(QueryQueue.prototype, "run");
+  assert.match(await site.call("a", `/query?query=sum(m)&time=${at(nowMs)}`), /,"1"]/);
+  assert.equal(queued.mock.callCount(), 0);
+  const query = `m{${Array.from({ length: 30 }, (_, i) => `job!="${i}"`).join()}}`;
+  const runs = [];
+  for (let run = 0; run < 3; run++)
+    runs.push((await site.ask("a", { query, time: at(nowMs) })).isPrepared);
+  assert.deepEqual(runs, [false, true, true]);
 });
 
 test("a wide query is prepared when it comes again, and runs in a worker [slow]", async (t) => {
