@@ -9,7 +9,11 @@ export interface Panel {
 }
 
 export const graph = (id: string, query: Panel["query"]): Panel => ({ id, query, isRange: true });
-export const instant = (id: string, query: Panel["query"]): Panel => ({ id, query, isRange: false });
+export const instant = (id: string, query: Panel["query"]): Panel => ({
+  id,
+  query,
+  isRange: false,
+});
 
 export const SMALL_PANELS: readonly Panel[] = [
   graph("modes", (of) => `sum by (mode) (rate(node_cpu_seconds_total{${of("instance")}}[5m]))`),

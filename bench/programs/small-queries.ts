@@ -111,10 +111,7 @@ function report(table: FigureTable, sides: readonly Side[], cold: number, warm: 
     table.add(MUNINN.name, { ...row, unit: "×" }, value);
   const what = "CPU of twelve small panels and rules ÷ the better peer's, geometric mean";
   add({ id: "small", what, budget: 0.8 }, geometricMean(ratios));
-  add(
-    { id: "small-worst", what: "The worst of them", budget: 1.4 },
-    Math.max(...ratios),
-  );
+  add({ id: "small-worst", what: "The worst of them", budget: 1.4 }, Math.max(...ratios));
   add(
     { id: "small-cold", what: "The mean over a process's first 1,800 queries", budget: 1.5 },
     geometricMean(ratiosOf(own, sides, 0, cold) ?? []),

@@ -43,5 +43,5 @@ test("resetting the registry resets it", async () => {
   histogram.series({}).observe(1);
   assert.match(await registry.metrics(), /_count 1/);
   registry.resetMetrics();
-  assert.doesNotMatch(await registry.metrics(), /_count/);
+  assert.match(await registry.metrics(), /_sum 0\n.*_count 0\n/);
 });

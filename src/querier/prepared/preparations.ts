@@ -104,7 +104,12 @@ class KeptChunks implements ClosedChunksStore {
   readonly #key: string;
   readonly #readBytesMax: number;
 
-  constructor(cache: FairCache<Preparation | ClosedChunks>, tenant: string, key: string, readBytesMax: number) {
+  constructor(
+    cache: FairCache<Preparation | ClosedChunks>,
+    tenant: string,
+    key: string,
+    readBytesMax: number,
+  ) {
     this.#readBytesMax = readBytesMax;
     this.#cache = cache;
     // The name may be a slice of a long header.
