@@ -15,7 +15,7 @@ const HISTOGRAMS = 64;
 const SCRAPES = 320;
 const INTERVAL_MS = 15_000;
 const BATCH = 2;
-const ROUNDS = { warming: 10, warm: 10 };
+const ROUNDS = { warming: 3, warm: 3 };
 
 const BUCKETS = "rate(http_request_duration_seconds_bucket[5m])";
 const PANELS: readonly Panel[] = [
