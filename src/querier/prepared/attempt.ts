@@ -1,4 +1,5 @@
 /** One request's try at a program: what its tenant's limits allow, and what it has read. */
+import { Buffer } from "node:buffer";
 import type { ProgramRun } from "../../kernel/host/program-kernel.ts";
 import { blockField, type RowBlock } from "../../kernel/host/row-block.ts";
 import { BLOCK_CHUNK_BYTES, BLOCK_CHUNKS, BLOCK_SERIES } from "../../kernel/layout/program.ts";
@@ -57,9 +58,11 @@ export class Attempt {
   ): Attempt | undefined {
     const request = alignWindow(original, limits);
     const { query, startMs, endMs, stepMs, timeoutMs = Infinity } = request;
+    const sizeMaxBytes = limits.maxQueryExpressionSizeBytes;
     const isPlain =
       (request.replicaLabels ?? limits.queryReplicaLabels).length === 0 &&
       query.length <= QUERY_LENGTH_MAX &&
+      (sizeMaxBytes <= 0 || Buffer.byteLength(query) <= sizeMaxBytes) &&
       Math.min(timeoutMs, options.timeoutMs) >= TIMEOUT_MIN_MS &&
       Math.max(-startMs, endMs) <= TIME_MAX_MS &&
       // A range query of one step reads like an instant query.
