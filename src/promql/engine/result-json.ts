@@ -42,16 +42,19 @@ export function resultJson(
   return out.bytes();
 }
 
-/** Returns all that stands before the first point of each series. That of series i begins at `offsets[i]`. */
+/** Returns all that stands before the first point of each series. That of series i begins at `offsets[i]`. `checkSize` may throw. */
 export function seriesOpenings(
   table: LabelTable,
   sets: readonly LabelSet[],
   isInstant: boolean,
+  checkSize: (bytes: number) => void,
 ): { readonly bytes: Uint8Array; readonly offsets: Uint32Array } {
   const metric = new MetricWriter(table);
   const key = isInstant ? VALUE : VALUES;
+  const sizeBytes = sets.reduce((sum, labels) => sum + metric.sizeOf(labels) + key.length, 0);
+  checkSize(sizeBytes);
   const out = new ByteBuilder(() => {});
-  out.reserve(sets.reduce((sum, labels) => sum + metric.sizeOf(labels) + key.length, 0));
+  out.reserve(sizeBytes);
   const offsets = new Uint32Array(sets.length + 1);
   for (let i = 0; i < sets.length; i++) {
     metric.write(out, sets[i]!);

@@ -59,13 +59,13 @@ const OBJECT_BYTES = { preparation: 1024, read: 768, matcher: 128, chunks: 768 }
 
 export class Preparations {
   readonly #cache: FairCache<Preparation | ClosedChunks>;
-  readonly #programBytesMax: number;
+  readonly programBytesMax: number;
   readonly #clock: Clock;
 
   constructor(clock: Clock, memory: ProcessMemory | undefined) {
     const sizeMaxBytes = Math.min(SIZE_MAX_BYTES, (memory?.limitBytes ?? Infinity) * MEMORY_SHARE);
     this.#cache = new FairCache(sizeMaxBytes, memory);
-    this.#programBytesMax = PROGRAM_SHARE * sizeMaxBytes;
+    this.programBytesMax = PROGRAM_SHARE * sizeMaxBytes;
     this.#clock = clock;
   }
 
@@ -77,7 +77,7 @@ export class Preparations {
 
   set(tenant: string, key: string, preparation: Preparation): void {
     const sizeBytes = sizeOf(preparation);
-    if (sizeBytes <= this.#programBytesMax) this.#cache.set(tenant, key, preparation, sizeBytes);
+    if (sizeBytes <= this.programBytesMax) this.#cache.set(tenant, key, preparation, sizeBytes);
     else this.rest(tenant, key, preparation);
   }
 

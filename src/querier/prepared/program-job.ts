@@ -11,6 +11,7 @@ import type { SeriesLabels } from "../../storage/encoded-series.ts";
 export interface Uncompiled {
   readonly options: QueryOptions & ParseOptions;
   readonly sets: readonly SeriesLabels[];
+  readonly sizeMaxBytes: number;
 }
 
 export interface ProgramJob {
@@ -54,11 +55,11 @@ export function runProgramJob(
       : runProgram(query, program, { ...run, onBlock, onGrowth }, keptBytesMax);
   try {
     if ("code" in job.program) return { result: resultOf(job.program) };
-    const { options, sets } = job.program;
+    const { options, sets, sizeMaxBytes } = job.program;
     const plan = planQuery(parseExpr(query, options), options);
     // The program and its text take about as much as the table of labels.
     const onTable = (bytes: number): void => reserve((tableBytes = 2 * bytes));
-    const compiled = compileProgram(plan, sets, run.isTyped, onTable);
+    const compiled = compileProgram(plan, sets, run.isTyped, sizeMaxBytes, onTable);
     return { compiled, result: compiled && resultOf(compiled.program) };
   } catch (error) {
     if (error instanceof OpError) return {};

@@ -189,7 +189,8 @@ export class ProgramRuns {
       return undefined;
     }
     if (isWide && !areFew(selected.sets)) return { preparation, made: selected, head };
-    const compiled = compileProgram(plan, selected.sets, attempt.isTyped);
+    const { programBytesMax } = this.#preparations;
+    const compiled = compileProgram(plan, selected.sets, attempt.isTyped, programBytesMax);
     const made = yield* this.#keep(attempt, preparation, selected, compiled);
     if (made === undefined || made.program.heldRows * attempt.steps > WIDE.cells) return undefined;
     return { preparation, made, head };
@@ -253,7 +254,8 @@ export class ProgramRuns {
   }
 
   #uncompiled(attempt: Attempt, { sets }: Selected): Uncompiled {
-    return { options: { ...this.#planOptions(attempt), ...parseOptions(attempt.limits) }, sets };
+    const options = { ...this.#planOptions(attempt), ...parseOptions(attempt.limits) };
+    return { options, sets, sizeMaxBytes: this.#preparations.programBytesMax };
   }
 
   #finish(
