@@ -52,8 +52,8 @@ const SIZE_MAX_BYTES = 64 * 2 ** 20;
 const MEMORY_SHARE = 1 / 64;
 /** Of the cache, for one program, and for the closed chunks of one read. */
 const PROGRAM_SHARE = 1 / 8;
-/** A query that its series rule out is left alone for so long. */
-const REST_MS = 60_000;
+/** A query that its series rule out is left alone for so long. Trying a wide one costs as much as several ordinary runs. */
+const REST_MS = { small: 60_000, wide: 30 * 60_000 };
 /** The objects of a preparation, of a read, of a matcher and of kept chunks take about this much. */
 const OBJECT_BYTES = { preparation: 1024, read: 768, matcher: 128, chunks: 768 };
 
@@ -82,7 +82,8 @@ export class Preparations {
   }
 
   rest(tenant: string, key: string, preparation: Preparation): void {
-    const restsUntilMs = this.#clock.monotonicMs() + REST_MS;
+    const restMs = preparation.isWide ? REST_MS.wide : REST_MS.small;
+    const restsUntilMs = this.#clock.monotonicMs() + restMs;
     const resting = { ...preparation, prepared: undefined, restsUntilMs };
     this.#cache.set(tenant, key, resting, sizeOf(resting));
   }
