@@ -45,6 +45,7 @@ export interface Prepared {
   readonly labelBytes: number;
   /** The last run has decoded so many. */
   samples: number;
+  runs: number;
 }
 
 const SIZE_MAX_BYTES = 64 * 2 ** 20;
@@ -94,7 +95,7 @@ export class Preparations {
       this.#cache,
       tenant,
       `${numbering} ${refs.length} ${refs[0]} ${refs.at(-1)}`,
-      this.#programBytesMax,
+      this.programBytesMax,
     );
   }
 }

@@ -43,6 +43,9 @@ export interface Waiting {
 /** A worker compiles programs of up to so many series, and runs those whose matrices have up to so many cells. Others stream. */
 const WIDE = { series: 2 ** 17, cells: 2 ** 20 };
 
+/** Preparing the labels of a wide result costs about as much as this many runs save. */
+const PAYBACK_RUNS = 10;
+
 /** The series of a program that a worker has yet to compile. */
 interface Selected extends Pick<Prepared, "numbering" | "series" | "closed"> {
   readonly sets: readonly SeriesLabels[];
@@ -111,10 +114,11 @@ export class ProgramRuns {
     return false;
   }
 
-  #mayPrepare({ tenant, startMs, policy }: Attempt, known: Preparation | undefined): boolean {
+  #mayPrepare(attempt: Attempt, known: Preparation | undefined): boolean {
     const { queryable, clock } = this.#deps;
-    if (known !== undefined && clock.monotonicMs() < known.restsUntilMs) return false;
-    return queryable.direct?.(tenant, startMs, policy) !== undefined;
+    if (known === undefined)
+      return queryable.direct?.(attempt.tenant, attempt.startMs, attempt.policy) !== undefined;
+    return clock.monotonicMs() >= known.restsUntilMs && this.#sourceFor(attempt, known) !== undefined;
   }
 
   /** Also prepares the query, reads from the disk, and uses a worker. It may reject with an OpError. */
@@ -168,7 +172,11 @@ export class ProgramRuns {
       }
     }
     const source = this.#sourceFor(attempt, preparation);
-    if (source === undefined) return undefined;
+    if (source === undefined) {
+      // Its reads tell the next request, without a plan, that it reaches beyond the head.
+      if (plan !== undefined) this.#preparations.set(tenant, key, preparation);
+      return undefined;
+    }
     const { head } = source;
     const { prepared, isWide } = preparation;
     if (prepared !== undefined) {
@@ -177,6 +185,9 @@ export class ProgramRuns {
         return undefined;
       const check = isCurrent(attempt, preparation, prepared, head);
       if (isWide ? yield* check : briefly(check)) return { preparation, made: prepared, head };
+      // Series that come and go this often would make each run dearer than an ordinary one.
+      if (program.resultRows > SMALL.series && prepared.runs < PAYBACK_RUNS)
+        return this.#rest(attempt, preparation);
     }
     plan ??= planQuery(parsedQuery(attempt.query, limits), this.#planOptions(attempt));
     const lookup = this.#select(attempt, preparation, plan, source);
@@ -230,7 +241,7 @@ export class ProgramRuns {
     if (compiled === undefined) return this.#rest(attempt, preparation);
     const { program } = compiled;
     const { labels, labelBytes } = yield* rowLabels(compiled);
-    const prepared = { numbering, program, series, closed, labels, labelBytes, samples: 0 };
+    const prepared = { numbering, program, series, closed, labels, labelBytes, samples: 0, runs: 0 };
     this.#preparations.set(attempt.tenant, attempt.key, { ...preparation, prepared });
     return prepared;
   }
@@ -268,6 +279,7 @@ export class ProgramRuns {
   ): Ran | undefined {
     if (!attempt.mayHold(prepared.program, result.body.length + prepared.labelBytes))
       return undefined;
+    prepared.runs++;
     attempt.report(stats, result);
     stats.fetchMs = fetchedMs - startMs;
     stats.cpuMs = stats.evaluationMs = this.#deps.clock.monotonicMs() - fetchedMs;

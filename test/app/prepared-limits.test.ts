@@ -56,3 +56,23 @@ test("a wide query that cannot be prepared is not tried at each evaluation [slow
   }
   assert.equal(jobs.mock.calls.filter(({ arguments: [, job] }) => "program" in job).length, 1);
 });
+
+test("a wide result that gains a series before each run is prepared only once [slow]", async (t) => {
+  using _ = oneThread();
+  const site = await startPrepared();
+  const timestampMs = site.clock.nowMs();
+  const series = (i: number) =>
+    [{ __name__: "m", pod: `p${i}` }, [{ timestampMs, value: 1 }]] as const;
+  await site.write(
+    "a",
+    Array.from({ length: 1100 }, (_, i) => series(i)),
+  );
+  await site.ask("a", { query: "up" });
+  const jobs = t.mock.method(QueryThreads.prototype, "runWithin");
+  for (let run = 0; run < 5; run++) {
+    await site.write("a", [series(1100 + run)]);
+    const { body } = await site.ask("a", { query: "m > 0" });
+    assert.equal(body.split('"pod"').length - 1, 1101 + run);
+  }
+  assert.equal(jobs.mock.calls.filter(({ arguments: [, job] }) => "program" in job).length, 1);
+});
