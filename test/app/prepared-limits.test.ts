@@ -71,7 +71,7 @@ test("a wide result that gains a series before each run is prepared only once [s
   const jobs = t.mock.method(QueryThreads.prototype, "runWithin");
   for (let run = 0; run < 5; run++) {
     await site.write("a", [series(1100 + run)]);
-    const { body } = await site.ask("a", { query: "m > 0" });
+    const { body } = await site.ask("a", { query: "m > 0", time: String(timestampMs / 1000) });
     assert.equal(body.split('"pod"').length - 1, 1101 + run);
   }
   assert.equal(jobs.mock.calls.filter(({ arguments: [, job] }) => "program" in job).length, 1);

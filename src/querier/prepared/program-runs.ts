@@ -118,7 +118,9 @@ export class ProgramRuns {
     const { queryable, clock } = this.#deps;
     if (known === undefined)
       return queryable.direct?.(attempt.tenant, attempt.startMs, attempt.policy) !== undefined;
-    return clock.monotonicMs() >= known.restsUntilMs && this.#sourceFor(attempt, known) !== undefined;
+    return (
+      clock.monotonicMs() >= known.restsUntilMs && this.#sourceFor(attempt, known) !== undefined
+    );
   }
 
   /** Also prepares the query, reads from the disk, and uses a worker. It may reject with an OpError. */
@@ -241,7 +243,16 @@ export class ProgramRuns {
     if (compiled === undefined) return this.#rest(attempt, preparation);
     const { program } = compiled;
     const { labels, labelBytes } = yield* rowLabels(compiled);
-    const prepared = { numbering, program, series, closed, labels, labelBytes, samples: 0, runs: 0 };
+    const prepared = {
+      numbering,
+      program,
+      series,
+      closed,
+      labels,
+      labelBytes,
+      samples: 0,
+      runs: 0,
+    };
     this.#preparations.set(attempt.tenant, attempt.key, { ...preparation, prepared });
     return prepared;
   }
