@@ -14,6 +14,8 @@ export const SMALL = {
   operators: 64,
   /** A lookup of series takes about two steps for each matcher. */
   lookupSteps: 24,
+  /** The steps of a regular expression are far longer than others. */
+  lookupMs: 3,
   /** A program spends far less on a series. This counts the rows of all its operators. */
   programRows: 4096,
   /** Series × steps, summed over the operators. */

@@ -162,6 +162,7 @@ export class ProgramRuns {
   /** It takes one step unless the query is known to be wide. After a first try, the same request may still call `soon`. */
   *#prepare(attempt: Attempt, isFirstTry: boolean): Work<Found | undefined> {
     const { tenant, key, limits } = attempt;
+    const { clock } = this.#deps;
     let plan: QueryPlan | undefined;
     let preparation = this.#preparations.get(tenant, key, limits);
     if (preparation === undefined) {
@@ -186,14 +187,15 @@ export class ProgramRuns {
       if (program.heldRows * attempt.steps > WIDE.cells || !attempt.mayHold(program, 0))
         return undefined;
       const check = isCurrent(attempt, preparation, prepared, head);
-      if (isWide ? yield* check : briefly(check)) return { preparation, made: prepared, head };
+      if (isWide ? yield* check : briefly(check, clock))
+        return { preparation, made: prepared, head };
       // Series that come and go this often would make each run dearer than an ordinary one.
       if (program.resultRows > SMALL.series && prepared.runs < PAYBACK_RUNS)
         return this.#rest(attempt, preparation);
     }
     plan ??= planQuery(parsedQuery(attempt.query, limits), this.#planOptions(attempt));
     const lookup = this.#select(attempt, preparation, plan, source);
-    const selected = isWide ? yield* lookup : briefly(lookup);
+    const selected = isWide ? yield* lookup : briefly(lookup, clock);
     if (selected === undefined && isWide) return this.#rest(attempt, preparation);
     if (selected === undefined || !(isWide || areFew(selected.sets))) {
       // A wide query is prepared only when it comes again, so that a single one costs no more than before.
@@ -313,10 +315,12 @@ function newPreparation({ selectors, options }: QueryPlan, { limits }: Attempt):
 }
 
 /** Does a lookup without a pause, and gives it up once it is too long for that. So finding out that a query is wide costs little. */
-function briefly<Result>(lookup: Work<Result>): Result | undefined {
+function briefly<Result>(lookup: Work<Result>, clock: Clock): Result | undefined {
+  const untilMs = clock.monotonicMs() + SMALL.lookupMs;
   for (let steps = 0, bytes = 0; steps < SMALL.lookupSteps && bytes <= SMALL.memoryBytes; steps++) {
     const step = lookup.next();
     if (step.done === true) return step.value;
+    if (clock.monotonicMs() > untilMs) break;
     bytes += step.value ?? 0;
   }
   return undefined;
