@@ -8,12 +8,13 @@ import type { Allowance } from "../push-memory.ts";
 import type { PushOutcome } from "../push-outcome.ts";
 import { errorOf } from "../routes.ts";
 import { expectedBytes } from "./decompress.ts";
+import type { List } from "./listing.ts";
 import { lossOf } from "./loss.ts";
 import type { NewCounters } from "./new-counters.ts";
 import type { OtlpBody, OtlpOptions, OtlpReceiver, Rules } from "./receiver.ts";
 import type { Renames, RenamesDependencies } from "./renames.ts";
 import type { StoredSamplesDependencies } from "./stored-samples.ts";
-import type { List, Translation } from "./translate.ts";
+import type { Translation } from "./translate.ts";
 
 export interface OtlpDependencies extends Pick<RenamesDependencies, "tellEnded"> {
   readonly distributor: Distributor;

@@ -5,8 +5,9 @@
 import { maxOf, minOf } from "../../base/arrays.ts";
 import { shortDigest } from "../../base/short-digest.ts";
 import { sparseLru } from "../../base/sparse-lru.ts";
+import type { List } from "./listing.ts";
 import { type Destination, type StoredSamplesDependencies, storedOf } from "./stored-samples.ts";
-import type { List, ResourceExport } from "./translate.ts";
+import type { ResourceExport } from "./translate.ts";
 
 /** About 10 MiB. A process that is forgotten is learnt again from its next export. */
 export const PROCESSES_MAX = 100_000;

@@ -13,6 +13,7 @@ import type { Matcher } from "../../model/matchers.ts";
 import { isOverLimit } from "../../storage/select-limits.ts";
 import type { Appender } from "../../write/appender.ts";
 import { HandOver } from "./hand-over.ts";
+import type { List } from "./listing.ts";
 import { PROCESSES_MAX, processKey } from "./new-counters.ts";
 import { type Attributes, attributesOf, type OtherName, OtherNames } from "./other-names.ts";
 import {
@@ -31,7 +32,7 @@ import {
   type StoredSamplesDependencies,
   storedLabelsOf,
 } from "./stored-samples.ts";
-import type { List, Omission, ResourceExport } from "./translate.ts";
+import type { Omission, ResourceExport } from "./translate.ts";
 
 export interface RenamesDependencies extends Pick<StoredSamplesDependencies, "distributor"> {
   readonly limits: LimitsSource;
@@ -49,20 +50,16 @@ export interface Renamed {
   readonly ended: string[];
 }
 
+/** Its `streams` are only a few that stand for all, until a name is likely. */
 interface Sender extends Process {
   readonly key: string;
   readonly job: string;
   readonly info: Stream | undefined;
   readonly attributes: Attributes;
   readonly timeMs: number;
-  /** It has all series of the export. Until a name is likely, `streams` has only a few that stand for them. */
-  readonly listed: readonly ListedSeries[];
+  readonly resource: number;
 }
 
-const WITNESSES = 4;
-const KINDS = ["total", "gauge", "delta"];
-/** This is the name `le`, as it is encoded. */
-const BUCKET_LABEL = "\x0a\x02le\x12";
 const PROCESSES_AT_ONCE = 4;
 const NAMES_SHOWN_MAX = 3;
 
@@ -101,16 +98,22 @@ export class Renames {
       latestMs.set(name, Math.max(timeMs, latestMs.get(name) ?? 0));
     for (const one of all) note(nameOf(to.tenant, one, one), one.timeMs);
     for (const one of exports) note(this.#settled.get(keyOf(to, one))?.name ?? "", one.timeMs);
-    const byJob = Map.groupBy(all, ({ job }) => job);
-    for (const senders of byJob.values()) {
-      const turn = this.#turn;
-      const likely = await orUnread(this.#likelyNames(to.tenant, senders, latestMs), []);
-      if (likely === undefined) continue;
-      await mapConcurrently(senders, PROCESSES_AT_ONCE, async (sender, at) => {
-        if (await this.#takeOver(to, sender, likely[at] ?? [], renamed)) return;
-        this.#settled.set(sender.key, { name: nameOf(to.tenant, sender, sender), turn });
-      });
+    const turn = this.#turn;
+    const settle = (sender: Sender): unknown =>
+      this.#settled.set(sender.key, { name: nameOf(to.tenant, sender, sender), turn });
+    const likely = new Map<Sender, OtherName[]>();
+    for (const senders of Map.groupBy(all, ({ job }) => job).values()) {
+      const names = await orUnread(this.#likelyNames(to.tenant, senders, latestMs), []);
+      if (names === undefined) continue;
+      for (const [at, sender] of senders.entries())
+        if (names[at]?.length) likely.set(sender, names[at]);
+        else settle(sender);
     }
+    const byResource = await listOf(list, [...likely.keys()], false);
+    await mapConcurrently([...likely], PROCESSES_AT_ONCE, async ([sender, names]) => {
+      const listed = (byResource.get(sender.resource) ?? []).filter(({ point }) => point >= 0);
+      if (!(await this.#takeOver(to, sender, listed, names, renamed))) settle(sender);
+    });
     if (renamed.ended.length > 0) await this.#deps.tellEnded(to.tenant, renamed.ended);
     return renamed;
   }
@@ -121,18 +124,15 @@ export class Renames {
   }
 
   async #sendersOf(to: Destination, due: readonly ResourceExport[], list: List): Promise<Sender[]> {
-    const byResource = Map.groupBy(await list("current"), ({ resource }) => resource);
+    const byResource = await listOf(list, due, true);
     const parts = due.map((one) => {
       const own = byResource.get(one.resource) ?? [];
-      const listed = own.filter(({ point }) => point >= 0);
-      const ranked = listed.map((series) => ({ series, rank: rankOf(series) }));
-      ranked.sort((a, b) => a.rank - b.rank || a.series.startMs - b.series.startMs);
-      const chosen = ranked.slice(0, WITNESSES).map(({ series }) => series);
-      return { one, listed, chosen, infos: own.filter(({ point }) => point < 0) };
+      const chosen = own.filter(({ point }) => point >= 0);
+      return { one, own, chosen, infos: own.filter(({ point }) => point < 0) };
     });
     const probed = parts.flatMap(({ chosen, infos }) => [...chosen, ...infos]);
     const stored = await storedLabelsOf(this.#deps, to, probed);
-    return parts.flatMap(({ one, listed, chosen, infos }) => {
+    return parts.flatMap(({ one, own, chosen, infos }) => {
       const [[info], streams] = [streamsOf(infos, stored), streamsOf(chosen, stored)];
       const [first] = streams;
       const key = keyOf(to, one);
@@ -148,10 +148,10 @@ export class Renames {
         attributes: attributesOf(info?.labels ?? []),
         isFromSdk: one.derived?.isFromSdk === true,
         startMs: one.totalsStartMs,
-        timeMs: minOf(listed.map(({ timeMs }) => timeMs)),
+        timeMs: minOf(own.map(({ timeMs }) => timeMs)),
         streams,
         info,
-        listed,
+        resource: one.resource,
       };
     });
   }
@@ -191,11 +191,11 @@ export class Renames {
   async #takeOver(
     to: Destination,
     witnessed: Sender,
+    listed: readonly ListedSeries[],
     names: readonly OtherName[],
     { continued, warnings, ended: endedNames }: Renamed,
   ): Promise<boolean> {
-    if (names.length === 0) return false;
-    const [{ tenant }, { listed }] = [to, witnessed];
+    const { tenant } = to;
     const labels = await storedLabelsOf(this.#deps, to, listed);
     const sender = { ...witnessed, streams: streamsOf(listed, labels) };
     const read = (matchers: readonly Matcher[], fromMs: number): Promise<StoredPoints> =>
@@ -255,10 +255,14 @@ function keyOf(to: Destination, one: ResourceExport): string {
   return processKey(to, one, one.derived?.isFromSdk ? one.totalsStartMs : 0);
 }
 
-/** Totals tell the most, and buckets cost the most to read. */
-function rankOf({ kind, labels }: ListedSeries): number {
-  const bytes = Buffer.from(labels.buffer, labels.byteOffset, labels.length);
-  return 2 * KINDS.indexOf(kind) + Number(bytes.includes(BUCKET_LABEL));
+async function listOf(
+  list: List,
+  all: readonly { readonly resource: number }[],
+  witnessesOnly: boolean,
+): Promise<Map<number, ListedSeries[]>> {
+  const resources = new Set(all.map(({ resource }) => resource));
+  const listed = resources.size === 0 ? [] : await list({ resources, witnessesOnly });
+  return Map.groupBy(listed, ({ resource }) => resource);
 }
 
 function streamsOf(

@@ -21,6 +21,7 @@ import { AllowanceExceeded } from "../push-memory.ts";
 import { explicitProblem, nativeProblem } from "./histograms.ts";
 import type { DerivedInstance } from "./instance.ts";
 import { CACHE_ENTRIES_MAX, LabelTranslator, type TranslationLimits } from "./labels.ts";
+import { ListedSeriesSet, type Listing } from "./listing.ts";
 import { metricName, type NameRules, nameRules, unitName } from "./names.ts";
 import { attributesHash, hasStart, type Placement, Placer, placeTotal } from "./placement.ts";
 import { type Family, type ListedSeries, SeriesWriter, TARGET_INFO_LABEL } from "./series.ts";
@@ -67,11 +68,6 @@ export interface Omission {
   readonly isWarning?: true;
 }
 
-/** It stands for the series that `ResourceExport` counts, or also for `target_info`, and deltas without their hidden label. */
-type Listing = "counted" | "current";
-
-export type List = (listing: Listing) => Promise<readonly ListedSeries[]>;
-
 export interface TranslationOptions {
   readonly limits: TranslationLimits;
   /** The result lists these series, and its body is of no use. */
@@ -101,8 +97,8 @@ export function translate(
 const MESSAGE_COST_BYTES = 64;
 /** Heap of a ResourceExport, without its lists. */
 const EXPORT_BYTES = 512;
-/** Heap of a point's hash, and of a listed series without its labels. */
-const [HASH_BYTES, LISTED_BYTES] = [64, 256];
+/** Heap of a point's hash. */
+const HASH_BYTES = 64;
 /** The SDKs' default export interval. An older start may be that of the process. */
 const RECENT_START_MS = 60_000;
 /** The scopes of a Collector's receivers have such names. They often give a server's total their own start. */
@@ -140,7 +136,7 @@ class Translator {
   readonly #targets = new Map<string, TimeSpan[]>();
   readonly #pointTimes = new PointTimes();
   readonly #exports: ResourceExport[] = [];
-  readonly #listed: ListedSeries[] = [];
+  readonly #listed: ListedSeriesSet;
   #resources = 0;
   #export = newExport();
   #objectBytes = 0;
@@ -158,6 +154,7 @@ class Translator {
     const scratch = new ProtoWriter(512, bytesMax, tooLarge);
     this.#labels = new LabelTranslator(this.#reader, scratch, limits);
     this.#series = new SeriesWriter(this.#reader, this.#out, this.#labels, limits);
+    this.#listed = new ListedSeriesSet(options.lists);
     this.#sliceEnd = sliceBytes;
   }
 
@@ -173,7 +170,7 @@ class Translator {
     return {
       body: this.#out.written,
       exports: this.#exports,
-      listed: this.#listed,
+      listed: this.#listed.series,
       points: this.#points,
       samples: this.#series.seriesCount,
       endsWithTargets: this.#endsWithTargets,
@@ -320,8 +317,7 @@ class Translator {
   }
 
   #addListed(series: Omit<ListedSeries, "resource">): void {
-    this.#listed.push({ ...series, labels: Buffer.from(series.labels), resource: this.#resources });
-    this.#objectBytes += LISTED_BYTES + series.labels.length;
+    this.#objectBytes += this.#listed.add({ ...series, resource: this.#resources });
     this.#checkObjects();
   }
 
@@ -414,7 +410,7 @@ class Translator {
     const spans = this.#pointTimes.takeSpans();
     const labels = spans.length === 0 ? undefined : this.#labels.targetInfo();
     if (labels === undefined) return;
-    if (this.#options.lists === "current") {
+    if (typeof this.#options.lists === "object") {
       const info = { point: -1, startMs: 0, timeMs: spans[0]?.fromMs ?? 0, isOldCounter: false };
       const named = Buffer.concat([TARGET_INFO_LABEL, labels]);
       this.#addListed({ ...info, labels: named, kind: "gauge", value: 1 });
