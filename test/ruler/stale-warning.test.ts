@@ -141,11 +141,11 @@ test("the warning reaches Alertmanager, the API and the page from a process whos
     const series = [namedSeries("up", {}, [[nowMs, value]])];
     if ((await during(clock, push(server, "t", nowMs, series))).status === 200) storedMs = nowMs;
   };
-  const pass = async (seconds: number, isFull: boolean): Promise<void> => {
+  const pass = async (seconds: number, isFull: boolean, upFrom = Infinity): Promise<void> => {
     for (let second = 0; second < seconds; second++) {
-      if (second % 5 === 0) await send(isFull && second >= 15 ? 1 : 0);
+      if (second % 5 === 0) await send(second >= upFrom ? 1 : 0);
       await (isFull ? clock.advance(1000) : evaluate(1000));
-      // The rules' queries run in a real thread, and so does this one.
+      // A request lets the rules' queries finish.
       await data("query?query=up");
     }
   };
@@ -153,7 +153,7 @@ test("the warning reaches Alertmanager, the API and the page from a process whos
   await call("POST", "/prometheus/config/v1/rules/ns", { name: "g", interval: "10s", rules });
   await pass(40, false);
   disk.capacityBytes = disk.usedBytes;
-  await pass(70, true);
+  await pass(70, true, 15);
   // The push that fills the disk fails, but its sample can be read.
   storedMs += 5_000;
   const text = textSince((storedMs - START_MS) / 1000);
