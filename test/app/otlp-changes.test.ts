@@ -71,14 +71,17 @@ test("an HA pair whose replicas measure at their own times counts once across a 
     if (replica === "a" && half > 6 && half < 14) continue;
     const startMs = firstMs + (replica === "b" ? 0.5 : half > 6 ? 6 : 0) * MINUTE_MS;
     const pair = { attributes: attributes({ cluster: "c", __replica__: replica }) };
-    const asInt = (Date.now() - startMs) / 1000;
-    const metrics = [
+    const metrics = (sinceMs: number): object[] => [
       sum(DELTA, { ...at(Date.now() - MINUTE_MS), ...pair, asInt: 60 }),
-      sum(CUMULATIVE, { ...at(startMs), ...pair, asInt }, "total"),
+      sum(CUMULATIVE, { ...at(sinceMs), ...pair, asInt: (Date.now() - sinceMs) / 1000 }, "total"),
       { name: "level", gauge: { dataPoints: [{ ...at(startMs), ...pair, asInt: 7 }] } },
     ];
+    // An instance id names one process, so both replicas report the same total of it.
     const all = Object.entries(resources).map(([job, own]) =>
-      resourceMetrics({ ...SDK, ...own, "service.name": job }, metrics),
+      resourceMetrics(
+        { ...SDK, ...own, "service.name": job },
+        metrics(job === "named" ? firstMs : startMs),
+      ),
     );
     assert.match(await post(...all), /^20/);
     assert.deepEqual(await values("level"), [7, 7]);
