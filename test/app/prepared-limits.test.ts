@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { Buffer } from "node:buffer";
 import { test } from "node:test";
+import { ProgramRuns } from "../../src/querier/prepared/program-runs.ts";
 import { QueryThreads } from "../../src/querier/query-threads.ts";
 import { oneThread } from "../lifecycle/one-thread.ts";
 import { startPrepared } from "./prepared-fixture.ts";
@@ -75,4 +76,17 @@ test("a wide result that gains a series before each run is prepared only once [s
     assert.equal(body.split('"pod"').length - 1, 1101 + run);
   }
   assert.equal(jobs.mock.calls.filter(({ arguments: [, job] }) => "program" in job).length, 1);
+});
+
+test("a request that has waited while another ruled its text out is not compiled [slow]", async (t) => {
+  using _ = oneThread();
+  const site = await startPrepared();
+  const timestampMs = site.clock.nowMs();
+  await site.write("a", [[{ __name__: "m" }, [{ timestampMs, value: 1 }]]]);
+  await site.ask("a", { query: "up" });
+  // Such a request has passed this check before it waited.
+  t.mock.method(ProgramRuns.prototype, "isWorthTrying", () => true);
+  const time = String(timestampMs / 1000 + 400);
+  for (const query of ["max_over_time(m[10m:1m])", `m @ ${timestampMs / 1000}`])
+    assert.match((await site.ask("a", { query, time })).body, /^200 .*"1"]/);
 });

@@ -165,6 +165,9 @@ export class ProgramRuns {
     const { clock } = this.#deps;
     let plan: QueryPlan | undefined;
     let preparation = this.#preparations.get(tenant, key, limits);
+    // Another request may have ruled the text out while this one waited.
+    if (preparation !== undefined && clock.monotonicMs() < preparation.restsUntilMs)
+      return undefined;
     if (preparation === undefined) {
       const parsed = parsedQuery(attempt.query, limits);
       plan = planQuery(parsed, this.#planOptions(attempt));
