@@ -21,7 +21,7 @@ export const SMALL = {
   /** Series × steps, summed over the operators. */
   cells: 2 ** 18,
   samples: 2 ** 18,
-  /** Of chunks, and of label text. */
+  /** This limits the chunks and the label text, each by itself. */
   inputBytes: 2 ** 19,
   memoryBytes: 2 ** 22,
 } as const;

@@ -11,7 +11,7 @@ import type { Rule } from "./rules/types.ts";
 
 /** This is a group's place in a circle. Its rules go by name, so that their former texts count too. */
 export interface CircleMember {
-  /** Of two steps with the same time, that of the earlier group comes first. Circles that share a group are one. */
+  /** The order of these groups decides between steps with the same time. Circles that share a group are one. */
   readonly groups: readonly GroupPlan[];
   /** The keys are the group's rules in the circle. Each has the rules of later groups whose results of its own time it must not see. */
   readonly rules: ReadonlyMap<string, readonly Rule[]>;

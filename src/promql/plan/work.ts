@@ -5,7 +5,7 @@ import type { QueryPlan } from "./plan.ts";
 export interface PlanWork {
   /** Each passes once over the steps of each series. */
   readonly operators: number;
-  /** For each read of the plan, how often its samples are visited. */
+  /** This says for each read of the plan how often its samples are visited. */
   readonly passes: readonly number[];
 }
 

@@ -49,9 +49,9 @@ export interface Prepared {
 }
 
 const SIZE_MAX_BYTES = 64 * 2 ** 20;
-/** Of the process's memory, if that is less. */
+/** The cache takes this share of the process's memory, if that is less. */
 const MEMORY_SHARE = 1 / 64;
-/** Of the cache, for one program, and for the closed chunks of one read. */
+/** One program, or the closed chunks of one read, may take this share of the cache. */
 const PROGRAM_SHARE = 1 / 8;
 /** A query that its series rule out is left alone for so long. Trying a wide one costs as much as several ordinary runs. */
 const REST_MS = { small: 60_000, wide: 30 * 60_000 };
